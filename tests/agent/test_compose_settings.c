@@ -17,6 +17,7 @@
 #define COMPOSE "\"labels\":{\"shoal.dev/compose-project\":\"shop\"},"
 
 static struct compose_task task = {.can_complete = true};
+static struct error failure; /* Of the last `compose_settings_apply`. */
 
 /* `settings` are the members of the image's "config". */
 static struct podspec *translate(const char *pod, const char *settings)
@@ -39,7 +40,8 @@ static struct podspec *translate(const char *pod, const char *settings)
                           0 &&
                       podspec_translate(podspec, &place, &error) == 0,
                   "%s", error.message);
-    compose_settings_apply(podspec, &task);
+    failure = ERROR_INIT;
+    (void)compose_settings_apply(podspec, &task, &failure);
     image_strings_fini(&layers);
     buf_fini(&text);
     return podspec;
@@ -106,6 +108,34 @@ START_TEST(a_pod_may_complete_once_all_nodes_support_it)
 }
 END_TEST
 
+#define TEMPLATES                                                                                  \
+    "\"annotations\":{\"shoal.dev/expand-templates\":\"true\","                                    \
+    "\"shoal.dev/hostname-template\":\"{{.Service.Name}}-{{ .Task.Slot }}\"},"
+
+static const char *value_of(const struct podspec *podspec, const char *name)
+{
+    const struct runtime_container *container = &podspec->pod.containers[0];
+    for (size_t i = 0; i < container->env_count; i++)
+        if (strcmp(container->env[i].name, name) == 0)
+            return container->env[i].value;
+    return NULL;
+}
+
+START_TEST(templates_are_expanded_on_request)
+{
+    static const char env[] = "\"Env\":[\"A={{.Task.Name}}@{{.Node.Hostname}} {{.Name}}\"]";
+    task.slot = (uint32_t)_i;
+    struct podspec *podspec = translate(POD(TEMPLATES), env);
+    ck_assert_pstr_eq(value_of(podspec, "A"), "p@node {{.Name}}");
+    ck_assert_pstr_eq(podspec->pod.hostname, _i == 0 ? "c-node" : "c-1");
+    podspec_free(podspec);
+    podspec = translate(POD(""), env);
+    ck_assert_pstr_eq(value_of(podspec, "A"), "{{.Task.Name}}@{{.Node.Hostname}} {{.Name}}");
+    ck_assert_ptr_null(podspec->pod.hostname);
+    podspec_free(podspec);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/compose_settings");
@@ -114,6 +144,7 @@ int main(void)
                         sizeof(checks) / sizeof(checks[0]));
     tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
     tcase_add_loop_test(tcase, a_pod_may_complete_once_all_nodes_support_it, 0, 3);
+    tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

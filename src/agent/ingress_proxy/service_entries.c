@@ -184,6 +184,20 @@ static void send_address(const struct service *service, const struct dns_name *n
     send_hosts(service, name, frames);
 }
 
+/* Includes the pods that are not ready, because replicas often become healthy only after they have
+ * found each other. */
+static void send_tasks(const struct service *service, const struct dns_name *name,
+                       struct buf *frames)
+{
+    struct dns_name tasks;
+    buf_auto_t records = BUF_INIT;
+    for (size_t i = 0; i < service->endpoints_count; i++)
+        if (!service->endpoints[i].terminating)
+            put_address(&records, service->endpoints[i].ip);
+    if (name_below("tasks", name, &tasks))
+        send_name(&tasks, &records, frames);
+}
+
 static void send_alias(const struct service *service, const struct dns_name *name,
                        struct buf *frames)
 {
@@ -254,6 +268,8 @@ void table_entries_of_service(const struct service *service, bool backends, stru
         send_pods(service, &name, frames);
     else if (service->cluster_ip != 0)
         send_address(service, &name, frames);
+    if (service->spec->has_tasks_name)
+        send_tasks(service, &name, frames);
     for (size_t i = 0; i < service->spec->ports_count; i++) {
         send_port(service, i, &name, frames);
         if (backends && service->spec->ports[i].protocol == MODEL_PROTOCOL_TCP)

@@ -5,7 +5,10 @@
 
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
+#include "model/pod/task_template.h"
 #include "podspec/config_files.h"
+
+#define TEMPLATES_BYTES_MAX ((size_t)1 << 20) /* For all values of a pod that have templates. */
 
 #define HEALTH_INTERVAL_MS 30000 /* Docker's defaults. */
 #define HEALTH_TIMEOUT_MS  30000
@@ -81,7 +84,57 @@ static bool is_enabled(const struct podspec *podspec, const char *key)
     return strcmp(annotation_of(podspec, key), "true") == 0;
 }
 
-void compose_settings_apply(struct podspec *podspec, const struct compose_task *task)
+/* Replaces `*text` if it has placeholders, and deducts the result from `*left_bytes`. */
+static bool expand_template(struct podspec *podspec, const struct model_task *values,
+                            const char **text, size_t *left_bytes)
+{
+    buf_auto_t expanded = {.limit_bytes = *left_bytes + 1};
+    if (strstr(*text, "{{") == NULL)
+        return true;
+    model_template_expand(*text, values, &expanded);
+    if (expanded.overflowed || expanded.size_bytes > *left_bytes)
+        return false;
+    *left_bytes -= expanded.size_bytes;
+    *text = podspec_strdup(podspec, buf_text(&expanded));
+    return true;
+}
+
+static int expand_templates(struct podspec *podspec, const struct compose_task *task,
+                            struct runtime_container *container, struct error *error)
+{
+    char service_id[37], slot[16];
+    const struct model_pod_facts *facts = &podspec->facts;
+    const struct model_task values = {{
+        [MODEL_TASK_SERVICE_ID] = service_id,
+        [MODEL_TASK_SERVICE_NAME] = container->name,
+        [MODEL_TASK_NODE_NAME] = facts->node_name,
+        [MODEL_TASK_ID] = facts->pod_uid,
+        [MODEL_TASK_NAME] = facts->pod_name,
+        [MODEL_TASK_SLOT] = task->slot > 0 ? slot : facts->node_name,
+    }};
+    const char *hostname = annotation_of(podspec, MODEL_ANNOTATION_HOSTNAME_TEMPLATE);
+    size_t left_bytes = TEMPLATES_BYTES_MAX;
+    podspec_format_uid(task->workload_uid, service_id);
+    (void)snprintf(slot, sizeof(slot), "%u", task->slot);
+    bool fits = expand_template(podspec, &values, &hostname, &left_bytes);
+    if (hostname[0] != '\0')
+        podspec->pod.hostname = hostname;
+    if (is_enabled(podspec, MODEL_ANNOTATION_EXPAND_TEMPLATES)) {
+        struct runtime_env *env =
+            arena_alloc(&podspec->arena, container->env_count + 1, sizeof(*env));
+        for (size_t i = 0; i < container->env_count; i++) {
+            env[i] = container->env[i];
+            fits = fits && expand_template(podspec, &values, &env[i].value, &left_bytes);
+        }
+        container->env = env;
+    }
+    return fits ? 0
+                : error_set(error, ERROR_LIMIT, "the templates expand to more than %zu bytes",
+                            TEMPLATES_BYTES_MAX);
+}
+
+int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
+                           struct error *error)
 {
     size_t first = podspec->spec.init_containers_count;
     const struct image_health_check *check = &podspec->images[first]->config.health_check;
@@ -93,6 +146,7 @@ void compose_settings_apply(struct podspec *podspec, const struct compose_task *
     if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) && task->can_complete &&
         podspec->pod.restart_policy == RUNTIME_RESTART_ALWAYS)
         podspec->pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
+    return expand_templates(podspec, task, container, error);
 }
 
 static size_t trimmed_length(const char *path)

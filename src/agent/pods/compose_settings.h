@@ -6,11 +6,14 @@
 
 /* What the cluster knows about the pod. */
 struct compose_task {
+    uint8_t workload_uid[16];
+    uint32_t slot;     /* From 1, as in Swarm. 0 for a workload with one pod on each node. */
     bool can_complete; /* Every node understands a Deployment's pod that has succeeded. */
 };
 
-/* Call both after `podspec_translate`. */
-void compose_settings_apply(struct podspec *podspec, const struct compose_task *task);
+/* Call both after `podspec_translate`. Fails if the pod cannot have one of its settings. */
+int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
+                           struct error *error);
 /* Gets the warning about VOLUMEs without a mount, or "". */
 void compose_settings_warn(const struct podspec *podspec, char *ret_warning, size_t size_bytes);
 

@@ -17,6 +17,7 @@
 #include "model/admission/runtime_class.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/config_refs.h"
+#include "model/pod/identity.h"
 #include "network/podnet.h"
 #include "pipelines/step_files.h"
 #include "podspec/devices.h"
@@ -308,10 +309,21 @@ static int check_runtime_class(struct agent *agent, const char *name, struct err
     return class != NULL ? model_runtime_class_check_handler(class, error) : -1;
 }
 
-static struct compose_task task_of(const struct agent *agent)
+static int apply_compose_settings(struct agent *agent, struct agent_pod *pod,
+                                  struct podspec *podspec, struct error *error)
 {
-    return (struct compose_task){.can_complete =
-                                     core_all_support(agent->core, CORE_FEATURE_DOCKER_DEFAULTS)};
+    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod->uid);
+    struct compose_task task = {.can_complete =
+                                    core_all_support(agent->core, CORE_FEATURE_DOCKER_DEFAULTS)};
+    struct model_key key;
+    if (assignment != NULL && model_workload_key(assignment->workload_key, &key)) {
+        memcpy(task.workload_uid, assignment->slot.workload_uid, sizeof(task.workload_uid));
+        task.slot = model_kind_info(key.kind)->runs_per_node ? 0 : assignment->slot.ordinal + 1;
+    }
+    if (compose_settings_apply(podspec, &task, error) < 0)
+        return -1;
+    compose_settings_warn(podspec, pod->warning, sizeof(pod->warning));
+    return 0;
 }
 
 int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,
@@ -325,7 +337,6 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     struct podspec *podspec = podspec_new(body, error);
     if (podspec == NULL)
         return -1;
-    const struct compose_task task = task_of(agent);
     pod_object_read(agent, &place, podspec);
     service_links_add(agent, podspec);
     service_account_add(agent, podspec);
@@ -346,10 +357,9 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         step_files_add(agent, pod, podspec, error) == 0 &&
         devices_grant(agent, pod->uid, podspec, wait, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
-        podspec_translate(podspec, &place, error) == 0) {
+        podspec_translate(podspec, &place, error) == 0 &&
+        apply_compose_settings(agent, pod, podspec, error) == 0) {
         podspec->pod.priority = core_priority(agent->core, podspec->spec.priority_class);
-        compose_settings_apply(podspec, &task);
-        compose_settings_warn(podspec, pod->warning, sizeof(pod->warning));
         if (configs_write(agent, pod, &podspec, error) == 0) {
             *ret_podspec = podspec;
             return 0;

@@ -241,6 +241,8 @@ static bool changes_node_annotations(struct bytes before, struct bytes after)
                                        MODEL_ANNOTATION_FILES,
                                        MODEL_ANNOTATION_SEED_VOLUMES,
                                        MODEL_ANNOTATION_COPY_FILES,
+                                       MODEL_ANNOTATION_EXPAND_TEMPLATES,
+                                       MODEL_ANNOTATION_HOSTNAME_TEMPLATE,
                                        MODEL_ANNOTATION_MAY_COMPLETE,
                                        MODEL_ANNOTATION_IMAGE_HEALTH_CHECK};
     before = slice_member(slice_from_member(before, "metadata"), "annotations");

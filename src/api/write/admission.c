@@ -10,6 +10,7 @@
 #include "kinds/kinds.h"
 #include "later_pods.h"
 #include "model/admission/pod_security.h"
+#include "model/admission/pod_settings.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
@@ -300,17 +301,29 @@ static bool has_sources(struct bytes body)
     return has;
 }
 
-/* An older agent cannot decode a pod with a source volume. A workload that has one stays writable
- * if such an agent joins later. */
+/* An older agent cannot decode these pods, or would run them without the setting. A workload that
+ * has the setting stays writable if such an agent joins later. */
 static bool nodes_support(struct api_request *request, const char *key, struct bytes body)
 {
-    const bool is_supported =
-        core_all_support(request->api->host.core, CORE_FEATURE_SOURCE_VOLUMES) ||
-        !has_sources(body) || has_sources(object_body(request->api, key));
-    if (!is_supported)
-        respond_error(request, ERROR_UNSUPPORTED,
-                      "source volumes need a newer agent on every node; finish the upgrade first");
-    return is_supported;
+    static const struct {
+        uint16_t feature;
+        bool (*is_used)(struct bytes body);
+        const char *name;
+    } settings[] = {
+        {CORE_FEATURE_SOURCE_VOLUMES, has_sources, "source volumes"},
+        {CORE_FEATURE_DOCKER_DEFAULTS, model_has_templates, "Swarm's templates"},
+    };
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        if (core_all_support(request->api->host.core, settings[i].feature) ||
+            !settings[i].is_used(body) || settings[i].is_used(object_body(request->api, key)))
+            continue;
+        buf_auto_t message = BUF_INIT;
+        buf_printf(&message, "%s need a newer agent on every node; finish the upgrade first",
+                   settings[i].name);
+        respond_error(request, ERROR_UNSUPPORTED, buf_text(&message));
+        return false;
+    }
+    return true;
 }
 
 /* An older agent would misread the amounts, in quotas too, or run the pod without its pages. */

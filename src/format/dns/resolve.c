@@ -176,17 +176,21 @@ static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
     return true;
 }
 
-/* Finds the Service "my-db" for "my_db.NAMESPACE.svc...". Compose files use such names, which no
- * Service can have. */
+/* Finds the Service "my-db" for "my_db.NAMESPACE.svc...", and likewise for "tasks.my_db...".
+ * Compose files use such names, which no Service can have. */
 static bool find_dashed(const struct dns_zone *zone, const struct dns_domains *domains,
                         const struct dns_name *name, struct dns_name *ret_name)
 {
     struct bytes records;
-    if (memchr(name->data + 1, '_', name->data[0]) == NULL ||
-        dns_name_labels_count(name) != dns_name_labels_count(&domains->services) + 2)
+    static const char tasks[] = "\5tasks";
+    const bool is_tasks =
+        name->size_bytes >= sizeof(tasks) && memcmp(name->data, tasks, sizeof(tasks) - 1) == 0;
+    const size_t at = is_tasks ? sizeof(tasks) - 1 : 0;
+    if (memchr(name->data + at + 1, '_', name->data[at]) == NULL ||
+        dns_name_labels_count(name) != dns_name_labels_count(&domains->services) + 2 + is_tasks)
         return false;
     *ret_name = *name;
-    for (size_t i = 1; i <= name->data[0]; i++)
+    for (size_t i = at + 1; i <= at + name->data[at]; i++)
         if (name->data[i] == '_')
             ret_name->data[i] = '-';
     return dns_zone_find(zone, ret_name, &records) && records.size_bytes > 0;

@@ -7,8 +7,10 @@
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "model/admission/grants.h"
+#include "model/admission/pod_settings.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_slice.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/volume_type.h"
 #include "pod_security.h"
 #include "validation/checker.h"
@@ -318,6 +320,11 @@ static void check_sysctls(struct walk *walk, const json_t *security, const struc
     }
 }
 
+static const json_t *pod_annotation(const json_t *pod, const char *key)
+{
+    return json_object_get(json_object_get(json_object_get(pod, "metadata"), "annotations"), key);
+}
+
 /* Checks the annotations with which older manifests select an AppArmor profile. */
 static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
 {
@@ -432,6 +439,13 @@ model_privileges_t model_privileges_of(struct bytes canonical)
     json_auto_t *root = slice_parse_hollow(canonical, true);
     const json_t *pod = pod_of(root);
     return pod != NULL ? model_pod_privileges(pod) : 0;
+}
+
+bool model_has_templates(struct bytes canonical)
+{
+    json_auto_t *root = slice_parse_hollow(canonical, true);
+    return pod_annotation(pod_of(root), MODEL_ANNOTATION_EXPAND_TEMPLATES) != NULL ||
+           pod_annotation(pod_of(root), MODEL_ANNOTATION_HOSTNAME_TEMPLATE) != NULL;
 }
 
 static const struct model_volume_type *find_remote_volume(const json_t *spec)

@@ -9,6 +9,7 @@
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 
 bool model_service_is_api(const char *namespace_name, const char *name)
@@ -131,6 +132,9 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
     decode_floating_ip(root, &service);
     service.all_ports = model_service_wants_all_ports(root) && service.cluster_ip != 0 &&
                         service.selector.count > 0;
+    service.has_tasks_name =
+        (service.all_ports || service.headless) &&
+        json_object_get(json_object_get(meta, "labels"), MODEL_LABEL_COMPOSE_PROJECT) != NULL;
     if (model_decode_end(&decoder, error) != 0)
         return -1;
     service.memory = decoder.arena.chunks;

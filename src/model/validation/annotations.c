@@ -27,6 +27,7 @@
 #include "model/pod/finish_requests.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
+#include "model/pod/task_template.h"
 #include "model/pod/user.h"
 #include "model/schema/limits.h"
 #include "model/units/timestamp.h"
@@ -36,7 +37,9 @@
 /* Enough for any 64-bit number. */
 #define NUMBER_DIGITS_MAX 20
 /* Enough for the names of a container, a user and a group. */
-#define USER_CHARS_MAX 255
+#define USER_CHARS_MAX     255
+#define HOSTNAME_CHARS_MAX 63
+#define HOSTNAME_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 /* Maximum canary-weight-total. Ingress validation later checks the steps against the Ingress's own
  * total. */
@@ -110,6 +113,17 @@ static bool is_user(const char *text)
 {
     const char *user = strchr(text, '=');
     return user != NULL && user != text && user[1] != '\0' && strlen(text) <= USER_CHARS_MAX;
+}
+
+static bool is_hostname_template(const char *text)
+{
+    struct model_task task;
+    buf_auto_t name = BUF_INIT;
+    for (size_t i = 0; i < MODEL_TASK_FIELDS_COUNT; i++)
+        task.values[i] = "x";
+    model_template_expand(text, &task, &name);
+    return name.size_bytes > 0 && name.size_bytes <= HOSTNAME_CHARS_MAX &&
+           strspn(buf_text(&name), HOSTNAME_CHARS) == name.size_bytes;
 }
 
 static bool is_files(const char *text)
@@ -224,6 +238,9 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_AUTH_SERVER, FLAG},
     {MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, FLAG},
     {MODEL_ANNOTATION_MAY_COMPLETE, FLAG},
+    {MODEL_ANNOTATION_EXPAND_TEMPLATES, FLAG},
+    {MODEL_ANNOTATION_HOSTNAME_TEMPLATE, .fits = is_hostname_template,
+     .expected = "a host name with placeholders, such as \"db-{{.Task.Slot}}\""},
     {PREFIX "gang", FLAG},
     {MODEL_ANNOTATION_FINISH_REQUESTS, FLAG},
     {MODEL_ANNOTATION_IDLE_CONNECTION, .fits = is_idle_seconds,

@@ -120,6 +120,12 @@ json_t *environment_script(struct service *service, const char *script);
 /* Emits the Secret with the values that came from variables. */
 void environment_finish(struct service *service, const struct model_path *path);
 
+/* ---- templates.c */
+
+bool templates_are_in(const char *text);
+/* Has the node expand the service's templates, and rejects those that it cannot. */
+void templates_convert(struct service *service, const struct model_path *path);
+
 /* ---- ports.c and networks.c */
 
 spec_converter ports_ingress, ports_publish;

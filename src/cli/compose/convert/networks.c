@@ -39,7 +39,7 @@ static void add_name(struct conversion *conversion, const char *alias, const cha
 {
     const json_t *model = json_object_get(conversion->services, target);
     char name[NAME_BYTES_MAX], app[NAME_BYTES_MAX];
-    if (alias[0] == '\0' || model == NULL)
+    if (alias[0] == '\0' || model == NULL || templates_are_in(alias))
         return;
     convert_name(name, "%s", alias);
     convert_name(app, "%s", target);

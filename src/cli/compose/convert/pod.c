@@ -6,6 +6,8 @@
 void pod_hostname(struct service *service, json_t *value, const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
+    if (templates_are_in(json_text(value)))
+        return;
     convert_name(name, "%.*s", (int)strcspn(json_text(value), "."), json_text(value));
     put(service->pod, "hostname", json_string(name));
     if (strcmp(name, json_text(value)) != 0)

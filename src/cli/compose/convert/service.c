@@ -285,6 +285,7 @@ void service_convert(struct conversion *conversion, const char *name,
                    path);
     volumes_add_from_image(&service);
     environment_finish(&service, path);
+    templates_convert(&service, path);
     container_add_defaults(&service);
     use_image_health_check(&service);
     add_default_hostname(&service);

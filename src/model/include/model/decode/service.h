@@ -66,6 +66,8 @@ struct model_service {
     /* externalTrafficPolicy or internalTrafficPolicy is Local. */
     bool external_local, internal_local;
     bool prefers_local; /* trafficDistribution: PreferSameNode */
+    /* It is a name of a Compose service. As in Swarm, tasks.NAME then resolves to its pods. */
+    bool has_tasks_name;
     /* The stored floating address of a LoadBalancer, in host byte order, or 0. A Service that has
      * one does not use its ports on the nodes' own addresses. */
     uint32_t floating_ip;

@@ -10,6 +10,11 @@
  * counts in `status.completedReplicas`. */
 #define MODEL_ANNOTATION_MAY_COMPLETE "shoal.dev/may-complete"
 
+/* With "true", Swarm's templates (task_template.h) are expanded in the values of variables. */
+#define MODEL_ANNOTATION_EXPAND_TEMPLATES "shoal.dev/expand-templates"
+/* Such a template, which replaces the pod's host name. */
+#define MODEL_ANNOTATION_HOSTNAME_TEMPLATE "shoal.dev/hostname-template"
+
 /* A pod with this label gets an Event if nothing is mounted at a VOLUME of its image. Its node
  * reports that in the message of the ready container. */
 #define MODEL_LABEL_COMPOSE_PROJECT   "shoal.dev/compose-project"

@@ -1,0 +1,12 @@
+/* Finds the settings of pods that agents of 0.2.0 do not implement. `canonical` is an object of any
+ * kind, and may be empty. */
+#ifndef SHOAL_MODEL_ADMISSION_POD_SETTINGS_H
+#define SHOAL_MODEL_ADMISSION_POD_SETTINGS_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+bool model_has_templates(struct bytes canonical);
+
+#endif
