@@ -73,7 +73,7 @@ static const struct {
     [RULE_SECCOMP] = {MODEL_POD_SECURITY_BASELINE, 0, "seccompProfile",
                       "use RuntimeDefault or Localhost", "seccomp"},
     [RULE_SYSCTLS] = {MODEL_POD_SECURITY_BASELINE, 0, "forbidden sysctls", "use only safe sysctls",
-                      NULL},
+                      "sysctls"},
     [RULE_HOST_PROCESS] = {MODEL_POD_SECURITY_BASELINE, 0, "hostProcess", "remove the field", NULL},
     [RULE_VOLUME_TYPES] = {MODEL_POD_SECURITY_RESTRICTED, 0, "restricted volume types",
                            "use configMap, csi, downwardAPI, emptyDir, ephemeral, "
@@ -448,6 +448,11 @@ bool model_has_templates(struct bytes canonical)
            pod_annotation(pod_of(root), MODEL_ANNOTATION_HOSTNAME_TEMPLATE) != NULL;
 }
 
+bool model_has_unsafe_sysctls(struct bytes canonical)
+{
+    return (model_privileges_of(canonical) >> RULE_SYSCTLS & 1) != 0;
+}
+
 static const struct model_volume_type *find_remote_volume(const json_t *spec)
 {
     const json_t *volumes = json_object_get(spec, "volumes");
@@ -468,7 +473,9 @@ bool model_exceeds_grants(struct bytes canonical, const struct model_grants *gra
                     : 0;
     const struct model_volume_type *remote = find_remote_volume(spec);
     bool needs = true;
-    if (privileges != 0)
+    if (privileges == (model_privileges_t)1 << RULE_SYSCTLS)
+        buf_append_text(reason, "its pods set an unsafe sysctl, which can affect the whole node");
+    else if (privileges != 0)
         buf_printf(reason, "its pods use %s, which gives root access to the node",
                    model_privilege_name(privileges));
     else if (remote != NULL)

@@ -18,6 +18,10 @@ static const char *const container_lists[] = {"initContainers", "containers"};
 
 /* --- tolerations, sysctls --- */
 
+/* The runtime turns the name into a path, with a slash for each dot. */
+#define SYSCTL_CHARS     "abcdefghijklmnopqrstuvwxyz0123456789._-"
+#define SYSCTL_CHARS_MAX 200
+
 void model_check_toleration(struct model_checker *checker, json_t *object,
                             const struct model_path *path)
 {
@@ -39,31 +43,25 @@ void model_check_toleration(struct model_checker *checker, json_t *object,
                            "must be NoExecute when tolerationSeconds is set");
 }
 
-/* Allows only the "safe" sysctls of Kubernetes, which are namespaced and cannot affect other
- * pods. */
+/* Allows the sysctls of a pod's network and IPC namespaces, as Docker and the kubelet do. Those
+ * that Kubernetes considers unsafe are a privilege (admission/pod_security.c). */
 void model_check_sysctl(struct model_checker *checker, json_t *object,
                         const struct model_path *path)
 {
-    static const char *const safe[] = {"kernel.shm_rmid_forced",
-                                       "net.ipv4.ip_local_port_range",
-                                       "net.ipv4.tcp_syncookies",
-                                       "net.ipv4.ping_group_range",
-                                       "net.ipv4.ip_local_reserved_ports",
-                                       "net.ipv4.ip_unprivileged_port_start",
-                                       "net.ipv4.tcp_keepalive_time",
-                                       "net.ipv4.tcp_keepalive_intvl",
-                                       "net.ipv4.tcp_keepalive_probes",
-                                       "net.ipv4.tcp_fin_timeout",
-                                       "net.ipv4.tcp_rmem",
-                                       "net.ipv4.tcp_wmem"};
+    static const char *const namespaced[] = {"net.", "kernel.shm", "kernel.msg", "kernel.sem",
+                                             "fs.mqueue."};
     const char *name = model_json_text(object, "name");
-    for (size_t i = 0; name != NULL && i < MODEL_COUNT(safe); i++)
-        if (strcmp(name, safe[i]) == 0)
-            return;
-    if (name != NULL)
+    bool is_namespaced = false;
+    if (name == NULL)
+        return;
+    for (size_t i = 0; i < MODEL_COUNT(namespaced); i++)
+        is_namespaced = is_namespaced || strncmp(name, namespaced[i], strlen(namespaced[i])) == 0;
+    if (strlen(name) > SYSCTL_CHARS_MAX || name[strspn(name, SYSCTL_CHARS)] != '\0')
         model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_INVALID,
-                           "not supported: only safe sysctls such as net.ipv4.tcp_keepalive_time "
-                           "are allowed; set others on the nodes");
+                           "must be a name with dots, such as net.core.somaxconn");
+    else if (!is_namespaced)
+        model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_INVALID,
+                           "not supported: this sysctl applies to the whole node, so set it there");
 }
 
 /* --- names within a pod --- */

@@ -322,7 +322,7 @@ const struct spec_field spec_service[] = {
     {IS("stop_grace_period", DURATION, ZERO), HONORED(pod_grace_period, NULL)},
     {IS("stop_signal", TEXT, 0), HONORED(container_stop_signal, NULL)},
     {IS("storage_opt", PAIRS, MAP_ONLY), WARNED(NO_SUCH_LIMIT)},
-    {IS("sysctls", PAIRS, 0), HONORED(pod_sysctls, "those that Kubernetes considers safe")},
+    {IS("sysctls", PAIRS, 0), HONORED(pod_sysctls, "see [Privileges](#privileges)")},
     {DISTINCT("tmpfs", SINGLE), HONORED(volumes_tmpfs, "options other than `size` cause a note")},
     {IS("tty", BOOLEAN, 0), HONORED(container_terminal, NULL)},
     {IS("ulimits", INTEGER, NAMED | REPLACE), .fields = spec_ulimit, WARNED(NO_SUCH_LIMIT)},

@@ -4,7 +4,7 @@ metadata: {generateName: a-, ownerReferences: [{uid: x}], finalizers: [x]}
 spec:
   hostPID: true
   hostNetwork: true
-  securityContext: {sysctls: [{name: kernel.msgmax, value: "1"}, {name: net.ipv4.tcp_rmem, value: "1 2 3"}]}
+  securityContext: {sysctls: [{name: kernel.panic, value: "1"}, {name: net.ipv4.tcp_rmem, value: "1 2 3"}]}
   shareProcessNamespace: true
   activeDeadlineSeconds: 0
   readinessGates: [{}]

@@ -8,5 +8,6 @@
 #include "base/buf.h"
 
 bool model_has_templates(struct bytes canonical);
+bool model_has_unsafe_sysctls(struct bytes canonical);
 
 #endif
