@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "base/memory.h"
 #include "format/config.h"
@@ -136,6 +137,27 @@ START_TEST(templates_are_expanded_on_request)
 }
 END_TEST
 
+#define ULIMITS(text) POD("\"annotations\":{\"shoal.dev/ulimits\":\"" text "\"},")
+
+START_TEST(a_high_ulimit_requires_a_capability)
+{
+    static const char *const denied[] = {ULIMITS("memlock=0:-1"), ULIMITS("core=0:0,rtprio=1:1"),
+                                         ULIMITS("nice=40:40"),   ULIMITS("nofile=1:1048577"),
+                                         ULIMITS("memlock=-1:0"), ULIMITS("nofile=1:1,")};
+    struct podspec *podspec = translate(ULIMITS("nofile=1:1048576,stack=-1:-1"), "");
+    const struct runtime_container *container = &podspec->pod.containers[0];
+    ck_assert_uint_eq(container->rlimits_count, 2);
+    ck_assert(container->rlimits[0].resource == RLIMIT_NOFILE && container->rlimits[0].soft == 1);
+    ck_assert(container->rlimits[1].resource == RLIMIT_STACK &&
+              container->rlimits[1].hard == RLIM_INFINITY);
+    podspec_free(podspec);
+    for (size_t i = 0; i < sizeof(denied) / sizeof(denied[0]); i++) {
+        podspec_free(translate(denied[i], ""));
+        ck_assert_msg(failure.code == ERROR_INVALID, "%s", denied[i]);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/compose_settings");
@@ -145,6 +167,7 @@ int main(void)
     tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
     tcase_add_loop_test(tcase, a_pod_may_complete_once_all_nodes_support_it, 0, 3);
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
+    tcase_add_test(tcase, a_high_ulimit_requires_a_capability);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

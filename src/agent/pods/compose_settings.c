@@ -2,10 +2,12 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/task_template.h"
+#include "model/pod/ulimits.h"
 #include "podspec/config_files.h"
 
 #define TEMPLATES_BYTES_MAX ((size_t)1 << 20) /* For all values of a pod that have templates. */
@@ -133,6 +135,39 @@ static int expand_templates(struct podspec *podspec, const struct compose_task *
                             TEMPLATES_BYTES_MAX);
 }
 
+/* Admission has checked what the container adds, so that is what counts. */
+static bool adds_capability(const struct runtime_container *container, const char *name)
+{
+    for (size_t i = 0; i < container->caps_add_count; i++)
+        if (strcmp(container->caps_add[i], name) == 0)
+            return true;
+    return container->privileged;
+}
+
+static int set_ulimits(struct podspec *podspec, struct runtime_container *container,
+                       struct error *error)
+{
+    _Static_assert(MODEL_ULIMITS_MAX <= RUNTIME_RLIMITS_MAX, "the runtime takes all limits");
+    _Static_assert(RLIMIT_NPROC == 6 && RLIMIT_NOFILE == 7, "the model has Linux's usual numbers");
+    const char *text = annotation_of(podspec, MODEL_ANNOTATION_ULIMITS);
+    struct model_ulimits limits = {.count = 0};
+    if (text[0] != '\0' && !model_ulimits_parse(text, &limits))
+        return error_set(error, ERROR_INVALID,
+                         "the annotation " MODEL_ANNOTATION_ULIMITS " is invalid");
+    struct runtime_rlimit *items = arena_alloc(&podspec->arena, limits.count + 1, sizeof(*items));
+    for (size_t i = 0; i < limits.count; i++) {
+        const struct model_ulimit *limit = &limits.items[i];
+        if (limit->capability != NULL && !adds_capability(container, limit->capability))
+            return error_set(error, ERROR_INVALID,
+                             "container %s: a ulimit %s this high requires the capability %s",
+                             container->name, limit->name, limit->capability);
+        items[i] = (struct runtime_rlimit){limit->resource, limit->soft, limit->hard};
+    }
+    container->rlimits = items;
+    container->rlimits_count = limits.count;
+    return 0;
+}
+
 int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
                            struct error *error)
 {
@@ -146,6 +181,8 @@ int compose_settings_apply(struct podspec *podspec, const struct compose_task *t
     if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) && task->can_complete &&
         podspec->pod.restart_policy == RUNTIME_RESTART_ALWAYS)
         podspec->pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
+    if (set_ulimits(podspec, container, error) < 0)
+        return -1;
     return expand_templates(podspec, task, container, error);
 }
 

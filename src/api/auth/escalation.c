@@ -21,6 +21,7 @@
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
+#include "model/pod/ulimits.h"
 #include "model/pod/user.h"
 #include "pods/pod_status.h"
 #include "rbac.h"
@@ -241,6 +242,7 @@ static bool changes_node_annotations(struct bytes before, struct bytes after)
                                        MODEL_ANNOTATION_FILES,
                                        MODEL_ANNOTATION_SEED_VOLUMES,
                                        MODEL_ANNOTATION_COPY_FILES,
+                                       MODEL_ANNOTATION_ULIMITS,
                                        MODEL_ANNOTATION_EXPAND_TEMPLATES,
                                        MODEL_ANNOTATION_HOSTNAME_TEMPLATE,
                                        MODEL_ANNOTATION_MAY_COMPLETE,

@@ -28,6 +28,7 @@
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
 #include "model/pod/task_template.h"
+#include "model/pod/ulimits.h"
 #include "model/pod/user.h"
 #include "model/schema/limits.h"
 #include "model/units/timestamp.h"
@@ -124,6 +125,12 @@ static bool is_hostname_template(const char *text)
     model_template_expand(text, &task, &name);
     return name.size_bytes > 0 && name.size_bytes <= HOSTNAME_CHARS_MAX &&
            strspn(buf_text(&name), HOSTNAME_CHARS) == name.size_bytes;
+}
+
+static bool is_ulimits(const char *text)
+{
+    struct model_ulimits limits;
+    return model_ulimits_parse(text, &limits);
 }
 
 static bool is_files(const char *text)
@@ -241,6 +248,8 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_EXPAND_TEMPLATES, FLAG},
     {MODEL_ANNOTATION_HOSTNAME_TEMPLATE, .fits = is_hostname_template,
      .expected = "a host name with placeholders, such as \"db-{{.Task.Slot}}\""},
+    {MODEL_ANNOTATION_ULIMITS, .fits = is_ulimits,
+     .expected = "a list of NAME=SOFT:HARD, such as \"nofile=1024:4096,memlock=-1:-1\""},
     {PREFIX "gang", FLAG},
     {MODEL_ANNOTATION_FINISH_REQUESTS, FLAG},
     {MODEL_ANNOTATION_IDLE_CONNECTION, .fits = is_idle_seconds,

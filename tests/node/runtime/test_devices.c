@@ -227,6 +227,19 @@ START_TEST(locked_memory_is_not_limited)
 }
 END_TEST
 
+START_TEST(ulimits_replace_the_defaults)
+{
+    static const struct runtime_rlimit limits[] = {
+        {RLIMIT_NOFILE, 2000, 3000}, {RLIMIT_CORE, 0, 0}, {RLIMIT_MEMLOCK, 4096, RLIM_INFINITY}};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "echo $(ulimit -n) $(ulimit -Hn) $(ulimit -Hc) $(ulimit -l)");
+    spec.containers[0].rlimits = limits;
+    spec.containers[0].rlimits_count = 3;
+    (void)run_to_end(&spec);
+    assert_log("2000 3000 0 4\n");
+}
+END_TEST
+
 START_TEST(a_read_only_device_cannot_be_written)
 {
     static const struct runtime_device device = {"/dev/kmsg", .major = 1, .minor = 11, .mode = 0666,
@@ -254,6 +267,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_linker_cache_that_is_a_fifo_is_rejected);
     tcase_add_loop_test(c, locked_memory_is_not_limited, 0, 2);
     tcase_add_test(c, a_read_only_device_cannot_be_written);
+    tcase_add_test(c, ulimits_replace_the_defaults);
     suite_add_tcase(s, c);
     return s;
 }

@@ -3,7 +3,9 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/json_foreach.h"
 #include "convert/convert.h"
+#include "model/pod/ulimits.h"
 #include "model/pod/user.h"
 
 #define HEALTH_INTERVAL_S 30 /* Docker's defaults. */
@@ -94,6 +96,40 @@ void container_capabilities(struct service *service, json_t *value, const struct
         list_at(map_at(security_of(service), "capabilities"), path->key + strlen("cap_"));
     for (size_t i = 0; i < json_array_size(value); i++)
         push(list, constant_name(text_at(value, i), "CAP_", ""));
+}
+
+static void require_capability(struct service *service, const char *name,
+                               const struct model_path *path)
+{
+    json_t *added = list_at(map_at(security_of(service), "capabilities"), "add");
+    if (json_list_has(added, name))
+        return;
+    push(added, json_string(name));
+    source_note(service->source, path,
+                "a limit this high gives the container the capability %s, which needs a cluster "
+                "administrator or a grant",
+                name);
+}
+
+void container_ulimits(struct service *service, json_t *value, const struct model_path *path)
+{
+    buf_auto_t text = BUF_INIT;
+    JSON_OBJECT_FOREACH (name, item, value) {
+        struct model_ulimits limits;
+        json_auto_t *entry = json_sprintf(
+            "%s=%lld:%lld", name, (long long)field_number(item, "soft", json_integer_value(item)),
+            (long long)field_number(item, "hard", json_integer_value(item)));
+        if (!model_ulimits_parse(json_text(entry), &limits) || limits.count != 1) {
+            source_error(service->source, MODEL_PATH_KEY(path, name),
+                         "must be a limit such as nofile, with a soft value up to the hard one");
+            continue;
+        }
+        if (limits.items[0].capability != NULL && !field_true(service->model, "privileged"))
+            require_capability(service, limits.items[0].capability, MODEL_PATH_KEY(path, name));
+        buf_printf(&text, "%s%s", text.size_bytes > 0 ? "," : "", json_text(entry));
+    }
+    if (text.size_bytes > 0)
+        put(service->pod_annotations, MODEL_ANNOTATION_ULIMITS, json_string(buf_text(&text)));
 }
 
 void container_add_defaults(struct service *service)

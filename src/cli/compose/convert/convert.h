@@ -103,7 +103,7 @@ spec_converter deploy_constraints, deploy_cpu_limit, deploy_cpu_quota, deploy_cp
 
 spec_converter container_capabilities, container_health, container_hook, container_logging,
     container_privileged, container_pull_policy, container_read_only, container_security_options,
-    container_stdin, container_stop_signal, container_terminal, container_user,
+    container_stdin, container_stop_signal, container_terminal, container_ulimits, container_user,
     container_working_directory;
 /* Applies the defaults in which Docker differs from Shoal: setuid programs work. */
 void container_add_defaults(struct service *service);

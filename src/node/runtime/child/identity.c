@@ -80,20 +80,30 @@ int setup_user(const struct runtime_container *container, struct passwd_identity
 }
 
 /* A node that is itself a container may lack CAP_SYS_RESOURCE. Its hard limit then applies. */
-static void lift_memory_lock_limit(void)
+static int set_limit(const struct runtime_rlimit *wanted)
 {
-    struct rlimit locked = {RLIM_INFINITY, RLIM_INFINITY};
-    if (setrlimit(RLIMIT_MEMLOCK, &locked) == 0 || getrlimit(RLIMIT_MEMLOCK, &locked) < 0)
-        return;
-    locked.rlim_cur = locked.rlim_max;
-    (void)setrlimit(RLIMIT_MEMLOCK, &locked);
+    struct rlimit limit = {wanted->soft, wanted->hard};
+    if (setrlimit(wanted->resource, &limit) == 0)
+        return 0;
+    if (errno != EPERM || getrlimit(wanted->resource, &limit) < 0)
+        return -1;
+    limit.rlim_cur = wanted->soft < limit.rlim_max ? wanted->soft : limit.rlim_max;
+    return setrlimit(wanted->resource, &limit);
 }
 
 int setup_limits(const struct runtime_container *container, struct step_failure *failure)
 {
     struct rlimit files;
+    bool has_files = false;
     if (container->locks_memory)
-        lift_memory_lock_limit();
+        (void)set_limit(&(struct runtime_rlimit){RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY});
+    for (size_t i = 0; i < container->rlimits_count; i++) {
+        has_files = has_files || container->rlimits[i].resource == RLIMIT_NOFILE;
+        if (set_limit(&container->rlimits[i]) < 0)
+            return step_fail(failure, STEP_LIMITS, errno, "cannot set the container's ulimits");
+    }
+    if (has_files)
+        return 0;
     if (getrlimit(RLIMIT_NOFILE, &files) < 0)
         return step_fail(failure, STEP_LIMITS, errno, "getrlimit");
     if (files.rlim_max > OPEN_FILES_HARD)

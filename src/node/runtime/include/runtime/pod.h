@@ -36,6 +36,7 @@
 #define RUNTIME_HOOKS_MAX         128
 #define RUNTIME_HOOK_STRINGS_MAX  256 /* Limits both the arguments and the variables of a hook. */
 #define RUNTIME_PAGE_SIZES_MAX    8   /* Of huge pages. ARM64 has four. */
+#define RUNTIME_RLIMITS_MAX       16
 #define RUNTIME_WRITABLE_DIRS_MAX 64
 #define RUNTIME_USERS_COUNT       65536u /* Number of IDs in a pod's user namespace. */
 /* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
@@ -241,6 +242,12 @@ struct runtime_hook {
     uint32_t timeout_ms; /* 0 for one minute. */
 };
 
+/* A limit of setrlimit(2). If the node may not raise its own hard limit, that applies instead. */
+struct runtime_rlimit {
+    uint32_t resource;
+    uint64_t soft, hard; /* UINT64_MAX means no limit. */
+};
+
 /* The PID namespace that a container runs in. */
 enum runtime_pids {
     RUNTIME_PIDS_CONTAINER = 0,
@@ -299,6 +306,8 @@ struct runtime_container {
     const char *const *caps_drop;
     size_t caps_drop_count;
     struct runtime_resources resources;
+    const struct runtime_rlimit *rlimits; /* They replace the defaults. */
+    size_t rlimits_count;
     int32_t oom_score_adj; /* From -998 to 1000. */
     /* Keep stdin open for runtime_exec_attach(). Otherwise stdin is empty. */
     bool input;
