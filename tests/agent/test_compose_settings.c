@@ -158,6 +158,26 @@ START_TEST(a_high_ulimit_requires_a_capability)
 }
 END_TEST
 
+START_TEST(only_listed_host_paths_become_devices)
+{
+    struct podspec *podspec = translate(
+        "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"annotations\":{"
+        "\"shoal.dev/devices\":\"/dev/e,/dev/ab\"},\"name\":\"p\",\"namespace\":\"n\"},"
+        "\"spec\":{\"containers\":[{\"command\":[\"run\"],\"image\":\"i\",\"name\":\"c\","
+        "\"volumeMounts\":[{\"mountPath\":\"/dev/a\",\"name\":\"h\"},"
+        "{\"mountPath\":\"/dev/ab\",\"name\":\"h\",\"readOnly\":true},"
+        "{\"mountPath\":\"/dev/e\",\"name\":\"e\"}]}],\"volumes\":["
+        "{\"emptyDir\":{},\"name\":\"e\"},{\"hostPath\":{\"path\":\"/dev/sda\"},\"name\":\"h\"}]}}",
+        "");
+    const struct runtime_container *container = &podspec->pod.containers[0];
+    ck_assert(container->mounts_count == 2 && container->host_devices_count == 1);
+    ck_assert_str_eq(container->host_devices[0].source, "/dev/sda");
+    ck_assert_str_eq(container->host_devices[0].target, "/dev/ab");
+    ck_assert(!container->host_devices[0].writable);
+    podspec_free(podspec);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/compose_settings");
@@ -168,6 +188,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_pod_may_complete_once_all_nodes_support_it, 0, 3);
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
     tcase_add_test(tcase, a_high_ulimit_requires_a_capability);
+    tcase_add_test(tcase, only_listed_host_paths_become_devices);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -168,6 +168,43 @@ static int set_ulimits(struct podspec *podspec, struct runtime_container *contai
     return 0;
 }
 
+static bool is_listed(const char *list, const char *item)
+{
+    for (; *list != '\0'; list += *list == ',') {
+        const size_t length = strcspn(list, ",");
+        if (length == strlen(item) && memcmp(list, item, length) == 0)
+            return true;
+        list += length;
+    }
+    return false;
+}
+
+/* Replaces the listed mounts with devices. The container gets device files of its own, so that it
+ * cannot change the owner or the mode of the host's. */
+static void open_devices(struct podspec *podspec, struct runtime_container *container)
+{
+    const char *list = annotation_of(podspec, MODEL_ANNOTATION_DEVICES);
+    const struct model_container *spec = &podspec->spec.containers[0];
+    const size_t count = container->mounts_count;
+    struct runtime_mount *mounts = arena_alloc(&podspec->arena, count + 1, sizeof(*mounts));
+    struct runtime_file *devices = arena_alloc(&podspec->arena, count + 1, sizeof(*devices));
+    container->mounts_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct runtime_mount *mount = &container->mounts[i];
+        const struct model_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
+        if (volume->kind == MODEL_VOLUME_HOST_PATH && mount->sub_path == NULL &&
+            is_listed(list, mount->target))
+            devices[container->host_devices_count++] =
+                (struct runtime_file){.source = volume->host_path,
+                                      .target = mount->target,
+                                      .writable = !mount->read_only};
+        else
+            mounts[container->mounts_count++] = *mount;
+    }
+    container->mounts = mounts;
+    container->host_devices = devices;
+}
+
 int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
                            struct error *error)
 {
@@ -181,6 +218,7 @@ int compose_settings_apply(struct podspec *podspec, const struct compose_task *t
     if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) && task->can_complete &&
         podspec->pod.restart_policy == RUNTIME_RESTART_ALWAYS)
         podspec->pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
+    open_devices(podspec, container);
     if (set_ulimits(podspec, container, error) < 0)
         return -1;
     return expand_templates(podspec, task, container, error);

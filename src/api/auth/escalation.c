@@ -242,6 +242,7 @@ static bool changes_node_annotations(struct bytes before, struct bytes after)
                                        MODEL_ANNOTATION_FILES,
                                        MODEL_ANNOTATION_SEED_VOLUMES,
                                        MODEL_ANNOTATION_COPY_FILES,
+                                       MODEL_ANNOTATION_DEVICES,
                                        MODEL_ANNOTATION_ULIMITS,
                                        MODEL_ANNOTATION_EXPAND_TEMPLATES,
                                        MODEL_ANNOTATION_HOSTNAME_TEMPLATE,
@@ -265,7 +266,8 @@ bool escalation_allows_metadata(struct api_request *request, const struct model_
                   {"annotations", "\"fieldPath\":\"metadata.annotations"}};
     const struct bytes spec = slice_member(before, "spec");
     if (spec.size_bytes > 0 && changes_node_annotations(before, after))
-        return escalation_allows_pods(request, key, before);
+        return escalation_allows_pods(request, key, before) &&
+               escalation_allows_pods(request, key, after); /* One of them is a privilege. */
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]) && spec.size_bytes > 0; i++)
         if (!bytes_equal(slice_member(slice_from_member(before, "metadata"), fields[i].name),
                          slice_member(slice_from_member(after, "metadata"), fields[i].name)) &&

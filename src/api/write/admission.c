@@ -313,6 +313,7 @@ static bool nodes_support(struct api_request *request, const char *key, struct b
         {CORE_FEATURE_SOURCE_VOLUMES, has_sources, "source volumes"},
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_templates, "Swarm's templates"},
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_unsafe_sysctls, "unsafe sysctls"},
+        {CORE_FEATURE_DOCKER_DEFAULTS, model_has_devices, "devices"},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         if (core_all_support(request->api->host.core, settings[i].feature) ||

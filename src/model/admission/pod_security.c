@@ -325,12 +325,15 @@ static const json_t *pod_annotation(const json_t *pod, const char *key)
     return json_object_get(json_object_get(json_object_get(pod, "metadata"), "annotations"), key);
 }
 
-/* Checks the annotations with which older manifests select an AppArmor profile. */
+/* Checks the annotations that open devices, and those with which older manifests select an AppArmor
+ * profile. */
 static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
 {
     static const char prefix[] = "container.apparmor.security.beta.kubernetes.io/";
     const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
     json_t *annotations = json_object_get(json_object_get(pod, "metadata"), "annotations");
+    if (pod_annotation(pod, MODEL_ANNOTATION_DEVICES) != NULL)
+        violate(walk, RULE_PRIVILEGED, MODEL_PATH_MAP_KEY(at, MODEL_ANNOTATION_DEVICES));
     JSON_OBJECT_FOREACH (key, value, annotations) {
         const char *profile = json_string_value(value);
         if (strncmp(key, prefix, sizeof(prefix) - 1) == 0 && profile != NULL &&
@@ -448,6 +451,12 @@ bool model_has_templates(struct bytes canonical)
            pod_annotation(pod_of(root), MODEL_ANNOTATION_HOSTNAME_TEMPLATE) != NULL;
 }
 
+bool model_has_devices(struct bytes canonical)
+{
+    json_auto_t *root = slice_parse_hollow(canonical, true);
+    return pod_annotation(pod_of(root), MODEL_ANNOTATION_DEVICES) != NULL;
+}
+
 bool model_has_unsafe_sysctls(struct bytes canonical)
 {
     return (model_privileges_of(canonical) >> RULE_SYSCTLS & 1) != 0;
@@ -477,7 +486,9 @@ bool model_exceeds_grants(struct bytes canonical, const struct model_grants *gra
         buf_append_text(reason, "its pods set an unsafe sysctl, which can affect the whole node");
     else if (privileges != 0)
         buf_printf(reason, "its pods use %s, which gives root access to the node",
-                   model_privilege_name(privileges));
+                   pod_annotation(pod, MODEL_ANNOTATION_DEVICES) != NULL
+                       ? "a host device"
+                       : model_privilege_name(privileges));
     else if (remote != NULL)
         buf_printf(reason,
                    "its pods have an %s volume, which the node mounts as root (claim "

@@ -240,6 +240,21 @@ START_TEST(ulimits_replace_the_defaults)
 }
 END_TEST
 
+START_TEST(devices_of_the_host_are_found_by_their_path)
+{
+    static const struct runtime_file devices[] = {
+        {.source = "/dev/zero", .target = "/dev/random"},
+        {.source = "/dev/pts", .target = "/dev/a/b", .writable = true},
+        {.source = "/dev/zero", .target = "/dev/a/b/ptmx"}};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "stat -c %t:%T /dev/random /dev/a/b/ptmx");
+    spec.containers[0].host_devices = devices;
+    spec.containers[0].host_devices_count = 3;
+    (void)run_to_end(&spec);
+    assert_log("1:5\n5:2\n");
+}
+END_TEST
+
 START_TEST(a_read_only_device_cannot_be_written)
 {
     static const struct runtime_device device = {"/dev/kmsg", .major = 1, .minor = 11, .mode = 0666,
@@ -267,6 +282,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_linker_cache_that_is_a_fifo_is_rejected);
     tcase_add_loop_test(c, locked_memory_is_not_limited, 0, 2);
     tcase_add_test(c, a_read_only_device_cannot_be_written);
+    tcase_add_test(c, devices_of_the_host_are_found_by_their_path);
     tcase_add_test(c, ulimits_replace_the_defaults);
     suite_add_tcase(s, c);
     return s;

@@ -120,8 +120,9 @@ json_t *environment_script(struct service *service, const char *script);
 /* Emits the Secret with the values that came from variables. */
 void environment_finish(struct service *service, const struct model_path *path);
 
-/* ---- templates.c */
+/* ---- devices.c and templates.c */
 
+spec_converter devices_convert;
 bool templates_are_in(const char *text);
 /* Has the node expand the service's templates, and rejects those that it cannot. */
 void templates_convert(struct service *service, const struct model_path *path);

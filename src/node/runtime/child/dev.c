@@ -66,11 +66,20 @@ static int mount_dev(int root_fd, unsigned long flags, struct step_failure *fail
     return root_open(root_fd, "/dev", true);
 }
 
+static bool has_device_at(const struct runtime_container *container, const char *path)
+{
+    for (size_t i = 0; i < container->devices_count; i++)
+        if (strcmp(container->devices[i].path, path) == 0)
+            return true;
+    return false;
+}
+
 static void list_nodes(const struct runtime_container *container, struct nodes *ret_nodes)
 {
     ret_nodes->count = 0;
     for (size_t i = 0; i < COMMON_COUNT; i++)
-        ret_nodes->items[ret_nodes->count++] = &common[i];
+        if (!has_device_at(container, common[i].path))
+            ret_nodes->items[ret_nodes->count++] = &common[i];
     for (size_t i = 0; i < container->devices_count && ret_nodes->count < NODES_MAX; i++)
         ret_nodes->items[ret_nodes->count++] = &container->devices[i];
 }

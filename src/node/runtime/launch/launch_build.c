@@ -280,12 +280,12 @@ int launch_check_size(const struct buf *launch, struct error *error)
                               : 0;
 }
 
-void launch_build_container(const struct managed_pod *pod, size_t index, uint32_t attempt,
+void launch_build_container(const struct managed_pod *pod,
+                            const struct runtime_container *container, uint32_t attempt,
                             const struct filter *filter, struct arena *arena,
                             struct launch_container *ret_launch)
 {
     const struct runtime *runtime = pod->runtime;
-    const struct runtime_container *container = &pod->spec.containers[index];
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     char log[64];
     struct launch_container launch = {

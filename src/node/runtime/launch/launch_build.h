@@ -12,7 +12,8 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
                       struct launch_pod *ret_launch);
 
 /* Worker thread only. */
-void launch_build_container(const struct managed_pod *pod, size_t index, uint32_t attempt,
+void launch_build_container(const struct managed_pod *pod,
+                            const struct runtime_container *container, uint32_t attempt,
                             const struct filter *filter, struct arena *arena,
                             struct launch_container *ret_launch);
 

@@ -10,6 +10,7 @@
 #include "codecs.h"
 #include "common/fs.h"
 #include "common/netns.h"
+#include "launch/host_devices.h"
 #include "launch/launch_build.h"
 #include "logs/log_history.h"
 #include "logs/log_layout.h"
@@ -260,22 +261,20 @@ static int create_message_file(const struct managed_pod *pod, const char *name, 
     return 0;
 }
 
-static int build_launch(struct prepare_container_job *job, struct error *error)
+static int build_launch(struct prepare_container_job *job,
+                        const struct runtime_container *container, struct arena *arena,
+                        struct error *error)
 {
     const struct managed_pod *pod = job->container->pod;
-    const struct runtime_container *container = container_spec(job->container);
     struct filter filter;
     struct launch_container launch;
-    struct arena arena;
     if (filter_choose(pod, container, FILTER_START, &filter, error) < 0) {
         filter_fini(&filter);
         return -1;
     }
-    arena_init(&arena, 0);
-    launch_build_container(pod, job->container->index, job->attempt, &filter, &arena, &launch);
-    const int result = bundle_create(pod, &arena, &launch, error);
+    launch_build_container(pod, container, job->attempt, &filter, arena, &launch);
+    const int result = bundle_create(pod, arena, &launch, error);
     launch_container_encode(&launch, &job->launch);
-    arena_fini(&arena);
     filter_fini(&filter);
     return result < 0 ? -1 : launch_check_size(&job->launch, error);
 }
@@ -290,17 +289,22 @@ static void run_prepare_container(struct worker_job *worker_job)
 {
     struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
     const struct managed_pod *pod = job->container->pod;
-    const struct runtime_container *container = container_spec(job->container);
+    struct runtime_container resolved = *container_spec(job->container);
+    const struct runtime_container *container = &resolved;
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
+    struct arena arena;
+    arena_init(&arena, 0);
     groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
-    job->failed = job->failed || create_layer(pod, container, &job->error) < 0 ||
-                  prepare_logs(job, &job->error) < 0 ||
-                  create_message_file(pod, container->name, &job->error) < 0 ||
-                  groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container,
-                                          &job->error) < 0 ||
-                  groups_limit_huge_pages(&pod->runtime->groups, &pod->spec, leaf, container,
-                                          &job->error) < 0 ||
-                  build_launch(job, &job->error) < 0;
+    job->failed =
+        job->failed || host_devices_resolve(&resolved, &arena, &job->error) < 0 ||
+        create_layer(pod, container, &job->error) < 0 || prepare_logs(job, &job->error) < 0 ||
+        create_message_file(pod, container->name, &job->error) < 0 ||
+        groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container, &job->error) <
+            0 ||
+        groups_limit_huge_pages(&pod->runtime->groups, &pod->spec, leaf, container, &job->error) <
+            0 ||
+        build_launch(job, container, &arena, &job->error) < 0;
+    arena_fini(&arena);
     if (job->failed)
         (void)groups_destroy(&pod->runtime->groups, pod->spec.id, leaf);
 }

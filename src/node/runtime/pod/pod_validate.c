@@ -144,9 +144,14 @@ const char *runtime_hook_stage_name(enum runtime_hook_stage stage)
     return names[stage];
 }
 
+static bool is_below_dev(const char *path)
+{
+    return podrules_is_mount_path(path) && strncmp(path, "/dev/", 5) == 0 && stays_below(path + 5);
+}
+
 static int validate_devices(const struct runtime_container *container, struct error *error)
 {
-    if (container->devices_count > RUNTIME_DEVICES_MAX ||
+    if (container->devices_count + container->host_devices_count > RUNTIME_DEVICES_MAX ||
         container->allocated_devices_count > RUNTIME_DEVICES_MAX ||
         container->files_count > RUNTIME_FILES_MAX || container->hooks_count > RUNTIME_HOOKS_MAX)
         return error_set(error, ERROR_LIMIT,
@@ -160,6 +165,11 @@ static int validate_devices(const struct runtime_container *container, struct er
             !podrules_is_mount_path(container->devices[i].path))
             return error_set(error, ERROR_INVALID, "device \"%s\" is not under /dev",
                              container->devices[i].path);
+    for (size_t i = 0; i < container->host_devices_count; i++)
+        if (!is_below_dev(container->host_devices[i].source) ||
+            !is_below_dev(container->host_devices[i].target))
+            return error_set(error, ERROR_INVALID, "device \"%s\" is not under /dev",
+                             container->host_devices[i].source);
     for (size_t i = 0; i < container->files_count; i++)
         if (!podrules_is_path(container->files[i].source) ||
             !podrules_is_mount_path(container->files[i].target))

@@ -9,5 +9,6 @@
 
 bool model_has_templates(struct bytes canonical);
 bool model_has_unsafe_sysctls(struct bytes canonical);
+bool model_has_devices(struct bytes canonical);
 
 #endif

@@ -321,6 +321,10 @@ struct runtime_container {
     size_t files_count;
     const struct runtime_hook *hooks;
     size_t hooks_count;
+    /* Devices of the host, or directories of them. Their numbers can change, so they are looked up
+     * at each start. */
+    const struct runtime_file *host_devices;
+    size_t host_devices_count;
     bool locks_memory; /* RLIMIT_MEMLOCK is lifted, as RDMA and GPUDirect require. */
     /* Names of the devices allocated exclusively to this container, such as
      * "nvidia.com/gpu=GPU-8f6e". The runtime only stores them for the caller. */
