@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -468,7 +469,7 @@ END_TEST
 static const char *const node_annotations[] = {
     "'shoal.dev/user':'main=root'",           "'shoal.dev/files':'{\\'to\\':\\'out\\'}'",
     "'shoal.dev/seed-volumes':'v'",           "'shoal.dev/image-health-check':'true'",
-    "'shoal.dev/snapshot-hook-timeout':'9m'",
+    "'shoal.dev/snapshot-hook-timeout':'9m'", "'shoal.dev/ulimits':'core=1:1'",
 };
 #define NODE_ANNOTATIONS_COUNT ((int)(sizeof(node_annotations) / sizeof(node_annotations[0])))
 
@@ -490,7 +491,7 @@ START_TEST(only_its_author_changes_how_a_node_runs_a_privileged_pod)
 }
 END_TEST
 
-/* ---- Subresources for controllers */
+/* ---- The settings of Compose services */
 
 static void grant(const char *rule)
 {
@@ -502,6 +503,72 @@ static void grant(const char *rule)
             "'subjects':[{'kind':'Group','name':'system:authenticated'}]}",
             201);
 }
+
+#define ANNOTATED(annotations, spec)                                                               \
+    "{'metadata':{'name':'w'},'spec':{'selector':{'matchLabels':{'app':'w'}},'template':{"         \
+    "'metadata':{'annotations':{" annotations "},'labels':{'app':'w'}}," spec "}}}"
+#define DEVICES    "'shoal.dev/devices':'/dev/sda'"
+#define DISK       SPEC("'volumes':[{'name':'v','hostPath':{'path':'/dev/sda'}}],", "10m")
+#define SYSCTL(id) SPEC("'securityContext':{'sysctls':[{'name':'" id "','value':'1'}]},", "10m")
+
+static const struct {
+    const char *workload;
+    bool is_privilege, needs_new_agents;
+} settings[] = {
+    {ANNOTATED(DEVICES, DISK), true, true},
+    {ANNOTATED("", SYSCTL("net.core.somaxconn")), true, true},
+    {ANNOTATED("", SYSCTL("net.ipv4.tcp_syncookies")), false, false},
+    {ANNOTATED("'shoal.dev/expand-templates':'true'", SMALL), false, true},
+};
+#define SETTINGS_COUNT ((int)(sizeof(settings) / sizeof(settings[0])))
+
+static void grant_the_disk(void)
+{
+    grant("{'verbs':['use'],'apiGroups':['security.shoal.dev'],'resources':['hostpaths'],"
+          "'resourceNames':['/dev/sda']}");
+}
+
+START_TEST(a_setting_is_admitted_like_its_equivalent)
+{
+    const bool is_privilege = settings[_i].is_privilege;
+    grant_the_disk();
+    send_as(tenant, "POST", DEPLOYMENTS "?dryRun=All", settings[_i].workload,
+            is_privilege ? 403 : 201);
+    send_as(NULL, "POST", DEPLOYMENTS "?dryRun=All", settings[_i].workload, 201);
+    send_as(NULL, "PATCH", "/api/v1/namespaces/default",
+            "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':'baseline'}}}", 200);
+    send_as(NULL, "POST", DEPLOYMENTS, settings[_i].workload, is_privilege ? 403 : 201);
+}
+END_TEST
+
+START_TEST(a_setting_waits_for_the_upgrade)
+{
+    buf_auto_t payload = BUF_INIT;
+    const struct wire_member old = {.node = 0x77,
+                                    .generation = 1,
+                                    .name = {(const uint8_t *)"old", 3},
+                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+                                    .schema = 12};
+    wire_put_member(&payload, &old);
+    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
+    send_as(NULL, "POST", DEPLOYMENTS "?dryRun=All", settings[_i].workload,
+            settings[_i].needs_new_agents ? 422 : 201);
+}
+END_TEST
+
+START_TEST(the_grant_of_a_host_path_does_not_open_its_devices)
+{
+    grant_the_disk();
+    if (_i == 0)
+        send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," DISK "}", 201);
+    else
+        send_as(tenant, "POST", DEPLOYMENTS, ANNOTATED("", DISK), 201);
+    const struct identity pod = first_of(PODS);
+    send_as(tenant, "PATCH", pod.url, "{'metadata':{'annotations':{" DEVICES "}}}", 403);
+}
+END_TEST
+
+/* ---- Subresources for controllers */
 
 START_TEST(only_a_scheduler_chooses_the_node_of_a_privileged_pod)
 {
@@ -1044,6 +1111,9 @@ int main(void)
     tcase_add_test(tcase, a_controller_revision_cannot_pin_an_image);
     tcase_add_test(tcase, a_foreign_owner_does_not_hide_the_controller_of_a_pod);
     tcase_add_loop_test(tcase, nobody_changes_the_service_of_the_api, 0, 3);
+    tcase_add_loop_test(tcase, a_setting_is_admitted_like_its_equivalent, 0, SETTINGS_COUNT);
+    tcase_add_loop_test(tcase, a_setting_waits_for_the_upgrade, 0, SETTINGS_COUNT);
+    tcase_add_loop_test(tcase, the_grant_of_a_host_path_does_not_open_its_devices, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -82,6 +82,7 @@ static void setup(void)
     set("mail.shop.svc.cluster.local", "CNAME smtp.example.com");
     set("near.shop.svc.cluster.local", "CNAME api.back.svc.cluster.local");
     set("my-db.shop.svc.cluster.local", "A 10.1.0.7");
+    set("tasks.my-db.shop.svc.cluster.local", "A 10.1.0.8");
     set("broken.shop.svc.cluster.local", "CNAME none.back.svc.cluster.local");
     set("round.shop.svc.cluster.local", "CNAME round.shop.svc.cluster.local");
     set("1.0.96.10.in-addr.arpa", "PTR web.shop.svc.cluster.local");
@@ -194,6 +195,9 @@ static const struct {
     {"my_db.shop.svc.cluster.local", DNS_TYPE_A,
      "0; my_db.shop.svc.cluster.local CNAME my-db.shop.svc.cluster.local; "
      "my-db.shop.svc.cluster.local A 10.1.0.7"},
+    {"tasks.my_db.shop.svc.cluster.local", DNS_TYPE_A,
+     "0; tasks.my_db.shop.svc.cluster.local CNAME tasks.my-db.shop.svc.cluster.local; "
+     "tasks.my-db.shop.svc.cluster.local A 10.1.0.8"},
     {"no_db.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     /* ExternalName Services with external and in-cluster targets. */
     {"mail.shop.svc.cluster.local", DNS_TYPE_A, "alias smtp.example.com"},
