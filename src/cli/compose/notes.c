@@ -6,25 +6,40 @@
 
 static void print_all(FILE *out, json_t *lines)
 {
-    JSON_OBJECT_FOREACH (line, field, lines)
+    JSON_OBJECT_FOREACH (line, note, lines)
         (void)fprintf(out, "%s\n", line);
 }
 
-/* Prints the first note of a kind, and the fields of the others. Returns the number of others. */
-static size_t print_kind(FILE *out, json_t *lines)
+static bool has_one_format(json_t *lines)
 {
-    size_t count = 0;
-    JSON_OBJECT_FOREACH (line, field, lines) {
-        if (count == 0)
-            (void)fputs(line, out);
-        else if (count <= LISTED_FIELDS_MAX)
-            (void)fprintf(out, "%s%s", count == 1 ? "\n  Likewise: " : ", ", json_text(field));
-        count++;
+    const char *first = field_text(json_object_iter_value(json_object_iter(lines)), "format");
+    JSON_OBJECT_FOREACH (line, note, lines) {
+        if (!text_is(note, "format", first))
+            return false;
     }
-    if (count > LISTED_FIELDS_MAX + 1)
-        (void)fprintf(out, " and %zu more", count - LISTED_FIELDS_MAX - 1);
+    return true;
+}
+
+/* Prints the first note of a kind, or else the kind, and the fields of the other notes. Returns the
+ * number of those. */
+static size_t print_kind(FILE *out, const char *kind, json_t *lines)
+{
+    bool is_first = has_one_format(lines);
+    const char *heading = is_first ? "\n  Likewise: " : "\n  See: ";
+    size_t count = 0;
+    if (!is_first)
+        (void)fprintf(out, "note: %s", kind);
+    JSON_OBJECT_FOREACH (line, note, lines) {
+        if (is_first)
+            (void)fputs(line, out);
+        else if (count++ < LISTED_FIELDS_MAX)
+            (void)fprintf(out, "%s%s", count == 1 ? heading : ", ", field_text(note, "field"));
+        is_first = false;
+    }
+    if (count > LISTED_FIELDS_MAX)
+        (void)fprintf(out, " and %zu more", count - LISTED_FIELDS_MAX);
     (void)fputc('\n', out);
-    return count - 1;
+    return count;
 }
 
 void compose_project_print_notes(const struct compose_project *project, bool is_verbose)
@@ -37,7 +52,7 @@ void compose_project_print_notes(const struct compose_project *project, bool is_
         if (is_verbose)
             print_all(source->err, lines);
         else
-            omitted_count += print_kind(source->err, lines);
+            omitted_count += print_kind(source->err, kind, lines);
     }
     if (!is_verbose && omitted_count > 0)
         (void)fprintf(source->err, "Add --verbose to show %zu more note%s.\n", omitted_count,

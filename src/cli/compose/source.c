@@ -148,7 +148,8 @@ __attribute__((format(printf, 4, 0))) static void add_note(const struct compose_
     format_message(source, path, "note: ", &line, format, arguments);
     model_path_format(path, &field);
     make_printable(&field);
-    put(kind, buf_text(&line), json_string(buf_text(&field)));
+    put(kind, buf_text(&line),
+        json_pack("{s:s, s:s}", "field", buf_text(&field), "format", format));
 }
 
 void source_note(struct compose_source *source, const struct model_path *path, const char *format,

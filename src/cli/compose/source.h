@@ -33,7 +33,7 @@ struct compose_source {
     size_t size_bytes; /* The total that `source_charge` has counted. */
     size_t errors_count;
     json_t *errors;          /* The set of printed errors. */
-    json_t *details;         /* Maps the line of each detail to its field. */
+    json_t *details;         /* Maps the line of each detail to its "field" and "format". */
     json_t *notes;           /* Maps each kind of note to such a map. */
     json_t *variable_values; /* The set of values that interpolation has inserted. */
     json_t *private_texts;   /* The set of strings that contain such a value. */
@@ -53,7 +53,8 @@ json_t *source_error(struct compose_source *source, const struct model_path *pat
  * are of one kind, and are printed together. */
 void source_note(struct compose_source *source, const struct model_path *path, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));
-/* The same, for a note whose kind is not its format. */
+/* The same, for a note whose kind is not its format. `kind` is a sentence that covers all notes of
+ * the kind, and is printed in their place if their formats differ. */
 void source_note_as(struct compose_source *source, const char *kind, const struct model_path *path,
                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Records a note that only --verbose shows, because the services do not notice the difference. */

@@ -8,7 +8,12 @@
 #include "convert/convert.h"
 #include "load/load.h"
 
-#define HOST_PATH_NOTE "host path"
+#define HOST_PATH_NOTE                                                                             \
+    "some paths refer to the node that runs the service, where they must exist; they are not "     \
+    "shared between nodes or backed up"
+#define COPY_NOTE                                                                                  \
+    "services get copies of the project's files: a directory becomes a volume, which keeps what "  \
+    "is written to it, and a single file is read-only"
 
 static bool is_local(const struct conversion *conversion, const char *path)
 {
@@ -139,8 +144,8 @@ static void mount_claim(struct service *service, const char *from, struct mount 
     volumes_add_storage(service,
                         (struct manifest){.name = name, .origin = root, .annotations = annotations},
                         NULL, &mount, path);
-    source_note(service->source, path, "what is written to %s is kept in the volume %s",
-                mount.target, name);
+    source_note_as(service->source, COPY_NOTE, path,
+                   "what is written to %s is kept in the volume %s", mount.target, name);
 }
 
 /* Returns the files, marked as private if they are outside the project. */
@@ -196,10 +201,11 @@ static void mount_file(struct service *service, const char *from, const struct f
     }
     mount_copy(service, from, files, mount->target, path);
     if (!mount->read_only)
-        source_note(service->source, path,
-                    "%s is copied, and is read-only; add :ro, or use a named volume if the service "
-                    "writes to it",
-                    from);
+        source_note_as(
+            service->source, COPY_NOTE, path,
+            "%s is copied, and is read-only; add :ro, or use a named volume if the service "
+            "writes to it",
+            from);
 }
 
 static void mount_local(struct service *service, const char *from, bool may_create,

@@ -7,8 +7,10 @@
 
 #define NAME_BYTES_MAX 64 /* A DNS label and a NUL. */
 
-/* The reason for ignoring any field about addresses. They share one note. */
-#define NO_ADDRESS "each pod gets one IPv4 address, which its node chooses; use the service's name"
+/* The reason for ignoring any field about addresses or name servers. They share one note. */
+#define NO_ADDRESS                                                                                 \
+    "the cluster chooses the one IPv4 address and the name servers of a pod; use the service's "   \
+    "name"
 
 struct conversion {
     struct compose_project *project;

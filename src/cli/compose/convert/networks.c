@@ -212,7 +212,7 @@ void networks_add_policies(struct conversion *conversion)
         if (field_true(item, "enable_ipv6"))
             source_note_as(conversion->source, NO_ADDRESS,
                            MODEL_PATH_KEY(SECTION_PATH("networks", name), "enable_ipv6"),
-                           "ignored: " NO_ADDRESS);
+                           "ignored: %s", NO_ADDRESS);
     }
     JSON_OBJECT_FOREACH (name, item, conversion->services) {
         /* One ordinary network separates nothing. */

@@ -8,6 +8,10 @@
 /* Each port is an item of a Service, and a set of rules on every node. */
 #define PUBLISHED_PORTS_MAX 1000
 
+#define OWN_NODE_NOTE                                                                              \
+    "only the node that runs a service opens its ports on 127.0.0.1 (see `x-shoal.ingress`), and " \
+    "only there does it see a client's address (see `mode: host`)"
+
 static void add_endpoint(struct service *service, struct compose_endpoint endpoint)
 {
     struct compose_service *result = service->result;
@@ -91,9 +95,10 @@ static void publish_everywhere(struct service *service, json_t *ports,
                  json_pack("{s:s, s:s, s:O}", "type", "LoadBalancer", "trafficDistribution",
                            "PreferSameNode", "ports", ports),
                  path);
-    source_note(service->source, path,
-                "the service sees a client's address only on the node that runs it, and a node's "
-                "address through the others; if it trusts private addresses, use `mode: host`");
+    source_note_as(
+        service->source, OWN_NODE_NOTE, path,
+        "the service sees a client's address only on the node that runs it, and a node's "
+        "address through the others; if it trusts private addresses, use `mode: host`");
 }
 
 void ports_publish(struct service *service, json_t *value, const struct model_path *path)
@@ -118,9 +123,9 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
     json_array_foreach(value, index, port)
     {
         if (is_on_loopback(port))
-            source_note(service->source, MODEL_PATH_INDEX(path, index),
-                        "the port is open only on the node that runs the service; to serve HTTP "
-                        "from every node, use `x-shoal.ingress`");
+            source_note_as(service->source, OWN_NODE_NOTE, MODEL_PATH_INDEX(path, index),
+                           "the port is open only on the node that runs the service; to serve HTTP "
+                           "from every node, use `x-shoal.ingress`");
         if (ports_is_public(port) || is_on_loopback(port))
             publish(service, port, ports);
         else

@@ -257,7 +257,7 @@ const struct spec_field spec_service[] = {
     {IS("device_cgroup_rules", TEXT, SET), WARNED("list the devices under `devices`")},
     {MAP("devices", device, LIST), .expand = expand_device, .identify = identify_target,
      HONORED(devices_convert, "see [Privileges](#privileges)")},
-    {DISTINCT("dns", SINGLE), WARNED("other names are resolved by the name servers of the node")},
+    {DISTINCT("dns", SINGLE), WARNED(NO_ADDRESS)},
     {DISTINCT("dns_opt", LIST), HONORED(pod_dns_options, NULL)},
     {DISTINCT("dns_search", SINGLE), HONORED(pod_dns_search, NULL)},
     {IS("domainname", TEXT, 0), WARNED("pods are in the cluster's domain")},
