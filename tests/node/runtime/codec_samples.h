@@ -70,7 +70,7 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
         .input_once = FLAG(9),
         .terminal = FLAG(10),
         LIST(mounts, struct runtime_mount,
-             {"disk", "/d", "a/b", FLAG(1), RUNTIME_PROPAGATION_NODE}),
+             {"disk", "/d", "a/b", FLAG(1), .propagation = RUNTIME_PROPAGATION_NODE}),
         LIST(devices, struct runtime_device, {"/dev/x", FLAG(1), 2, 3, 0640, 5, .gid = 6}),
         LIST(files, struct runtime_file, {"/from", "/to", .writable = FLAG(1)}),
         TEXTS(allocated_devices, "a.com/gpu=0"),
