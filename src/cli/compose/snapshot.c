@@ -84,7 +84,7 @@ static void restore_service(struct compose_project *project, const json_t *entry
         service.endpoints[service.endpoints_count++] = (struct compose_endpoint){
             .host = has_key(item, "host") ? field_text(item, "host") : NULL,
             .path = has_key(item, "host") ? field_text(item, "path") : NULL,
-            .address = json_string_value(json_object_get(item, "address")),
+            .address = has_key(item, "address") ? field_text(item, "address") : NULL,
             .port = (uint16_t)field_number(item, "port", 0),
             .container_port = (uint16_t)field_number(item, "containerPort", 0),
             .udp = field_true(item, "udp"),
