@@ -70,7 +70,7 @@ static int apply_unblocked(struct start *start, struct error *error)
     for (size_t i = 0; i < up->services_count; i++) {
         struct up_service *service = &up->services[i];
         /* As in Compose, a container that has exited starts again. */
-        bool restarts = up->recreates || up_has_completed(service);
+        bool restarts = up->recreates || (!up->is_rollback && up_has_completed(service));
         if (service->stage != UP_WAITING || !check_dependencies(up, service, &restarts))
             continue;
         if (up_apply_service(up, service, restarts, error) < 0)
