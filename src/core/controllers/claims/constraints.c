@@ -170,40 +170,39 @@ static void note_leader(const struct control_view *view, const struct siblings *
     }
 }
 
-/* Adds what the annotations of an unbound PVC say about its node. */
-static void note_siblings(const struct control_view *view, const struct store_object *pvc,
+static void note_siblings(const struct control_view *view, const struct siblings *siblings,
                           struct volume_constraints *place)
 {
-    struct siblings siblings;
-    if (note_selected(view, pvc, place))
-        return;
-    siblings_find(view, pvc, &siblings);
-    place->read_bytes += siblings.read_bytes;
-    for (size_t i = 0; i < siblings.count; i++) {
-        const struct store_object *other = siblings.items[i].pvc;
+    for (size_t i = 0; i < siblings->count; i++) {
+        const struct store_object *pvc = siblings->items[i].pvc;
         struct model_binding binding;
-        if (other != NULL && volumes_binding(view, other, &binding) && !binding.anywhere) {
-            note_binding(place, other, &binding);
+        if (pvc != NULL && volumes_binding(view, pvc, &binding) && !binding.anywhere) {
+            note_binding(place, pvc, &binding);
             return;
         }
     }
-    for (size_t i = 0; i < siblings.count; i++)
-        if (siblings.items[i].pvc != NULL && note_selected(view, siblings.items[i].pvc, place))
+    for (size_t i = 0; i < siblings->count; i++)
+        if (siblings->items[i].pvc != NULL && note_selected(view, siblings->items[i].pvc, place))
             return;
-    note_leader(view, &siblings, place);
+    note_leader(view, siblings, place);
 }
 
-/* The annotations only choose a node, so they do not apply to a pod that has data on one. */
+/* The annotations only choose a node, so they do not apply to a pod that has data on one. The first
+ * unbound PVC that has one decides, which bounds the work. */
 static void note_unplaced(const struct control_view *view, const struct model_workload *spec,
                           uint32_t ordinal, struct volume_constraints *place)
 {
-    for (size_t i = 0;
-         i < spec->claims_count && !place->nowhere && place->node == 0 && place->leader == NULL;
-         i++) {
+    for (size_t i = 0; i < spec->claims_count && !place->nowhere && place->node == 0; i++) {
         const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
         struct model_binding binding;
-        if (pvc != NULL && !volumes_binding(view, pvc, &binding))
-            note_siblings(view, pvc, place);
+        struct siblings siblings;
+        if (pvc == NULL || volumes_binding(view, pvc, &binding) || note_selected(view, pvc, place))
+            continue;
+        siblings_find(view, pvc, &siblings);
+        place->read_bytes += siblings.read_bytes;
+        note_siblings(view, &siblings, place);
+        if (siblings.count > 0)
+            return;
     }
 }
 

@@ -34,6 +34,7 @@ void siblings_find(const struct control_view *view, const struct store_object *p
                    struct siblings *ret_siblings)
 {
     const struct bytes list = placement_annotation(view, pvc, MODEL_ANNOTATION_VOLUME_GROUP);
+    const struct bytes quoted = slice_annotation(pvc->body, MODEL_ANNOTATION_VOLUME_GROUP);
     ret_siblings->count = ret_siblings->read_bytes = 0;
     for (size_t at = 0;
          at < list.size_bytes && ret_siblings->count < MODEL_VOLUME_GROUP_NAMES_MAX;) {
@@ -45,9 +46,8 @@ void siblings_find(const struct control_view *view, const struct store_object *p
         at = end + 1;
         if (sibling->pvc == NULL)
             continue;
-        sibling->is_mutual =
-            slice_equal(slice_annotation(pvc->body, MODEL_ANNOTATION_VOLUME_GROUP),
-                        slice_annotation(sibling->pvc->body, MODEL_ANNOTATION_VOLUME_GROUP));
+        sibling->is_mutual = slice_equal(
+            quoted, slice_annotation(sibling->pvc->body, MODEL_ANNOTATION_VOLUME_GROUP));
         ret_siblings->read_bytes += sibling->pvc->body.size_bytes;
     }
 }
