@@ -28,6 +28,7 @@ static struct podspec *translate(const char *pod, const char *settings)
                                         .key = "n/p",
                                         .node_name = "node",
                                         .host_ip = "192.0.2.1",
+                                        .data_dir = "/data-dir",
                                         .pods_memory_bytes = 1 << 30};
     struct error error = ERROR_INIT;
     struct image_strings layers = {.items = NULL};
@@ -178,6 +179,37 @@ START_TEST(only_listed_host_paths_become_devices)
 }
 END_TEST
 
+static const struct {
+    const char *source, *target; /* The annotation's value for /data, and the volume there. */
+    bool gets_files;
+} copies[] = {
+    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", true},
+    {"", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", true},
+    {"host", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false},
+    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\",\"readOnly\":true}", false},
+    {"files", "\"hostPath\":{\"path\":\"/etc\"}", false},
+};
+
+START_TEST(files_are_copied_only_from_a_config_volume_to_a_writable_claim)
+{
+    char pod[1024];
+    (void)snprintf(
+        pod, sizeof(pod),
+        "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"annotations\":{\"shoal.dev/"
+        "copy-files\":\"{\\\"/data\\\":\\\"%s\\\"}\"},\"name\":\"p\",\"namespace\":\"n\"},\"spec\":"
+        "{\"containers\":[{\"command\":[\"run\"],\"image\":\"i\",\"name\":\"c\",\"volumeMounts\":[{"
+        "\"mountPath\":\"/"
+        "data\",\"name\":\"v\"}]}],\"volumes\":[{\"name\":\"v\",%s},{\"configMap\":"
+        "{\"name\":\"m\"},\"name\":\"files\"},{\"hostPath\":{\"path\":\"/\"},\"name\":\"host\"}]}}",
+        copies[_i].source, copies[_i].target);
+    struct podspec *podspec = translate(pod, "");
+    const struct runtime_mount *mount = &podspec->containers[0].mounts[0];
+    ck_assert(mount->gets_files == copies[_i].gets_files);
+    ck_assert((mount->files_dir != NULL) == (_i == 0));
+    podspec_free(podspec);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/compose_settings");
@@ -189,6 +221,8 @@ int main(void)
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
     tcase_add_test(tcase, a_high_ulimit_requires_a_capability);
     tcase_add_test(tcase, only_listed_host_paths_become_devices);
+    tcase_add_loop_test(tcase, files_are_copied_only_from_a_config_volume_to_a_writable_claim, 0,
+                        sizeof(copies) / sizeof(copies[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
