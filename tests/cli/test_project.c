@@ -243,15 +243,22 @@ START_TEST(a_repeated_down_keeps_policies_while_pods_terminate)
 }
 END_TEST
 
+#define IMAGE_VOLUME(service)                                                                      \
+    "{" METADATA "\"" service                                                                      \
+    "-image-v\",\"annotations\":{\"compose.shoal.dev/image-volume\":\"" service ":/v\"}}}"
+
 START_TEST(down_deletes_only_the_volumes_in_the_file)
 {
     static const struct fake_exchange script[] = {
         NO_WORKLOADS,
         NOTHING,
         NOTHING,
-        {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}},{" METADATA "\"old\"}}]}"},
+        {.status = 200,
+         .body = "{\"items\":[{" METADATA "\"data\"}},{" METADATA
+                 "\"old\"}}," IMAGE_VOLUME("db") "," IMAGE_VOLUME("gone") "]}"},
         NO_USERS,
         {.request = "DELETE " CORE "persistentvolumeclaims/data", .status = 200},
+        {.request = "DELETE " CORE "persistentvolumeclaims/db-image-v", .status = 200},
     };
     struct fake_run run = FAKE_RUN(script, "down", "-f", project_file(), "--volumes");
     ck_assert_int_eq(run.code, 0);

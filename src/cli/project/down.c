@@ -74,6 +74,14 @@ static int find_users(const struct project *project, const json_t *objects, json
     return 0;
 }
 
+static bool is_of_active_service(const struct project *project, const json_t *claim)
+{
+    const char *mark = project_annotation(claim, COMPOSE_ANNOTATION_IMAGE_VOLUME);
+    return project_find(project->compose->objects, claim) != NULL ||
+           json_object_getn(field_at(project->compose->model, "services"), mark,
+                            strcspn(mark, ":")) != NULL;
+}
+
 /* Appends why the volume is kept. Appends nothing if it is to be deleted. */
 static void explain_keeping(const struct project *project, const json_t *claim, const json_t *users,
                             bool deletes_volumes, struct buf *reason)
@@ -84,8 +92,7 @@ static void explain_keeping(const struct project *project, const json_t *claim, 
                    project_name(claim));
     else if (!deletes_volumes)
         buf_append_text(reason, "kept; `shoal down --volumes` deletes its data");
-    else if (project_find(project->compose->objects, claim) == NULL &&
-             project_annotation(claim, COMPOSE_ANNOTATION_IMAGE_VOLUME)[0] == '\0')
+    else if (!is_of_active_service(project, claim))
         buf_printf(reason,
                    "kept: no active service uses it; `shoal delete pvc %s` deletes its data",
                    project_name(claim));

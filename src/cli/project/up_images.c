@@ -138,6 +138,13 @@ static bool warn_of_loss(struct inspection *inspection, const struct up_service 
     return true;
 }
 
+static int confirm_loss(const struct up *up, struct error *error)
+{
+    return up->project.is_dry_run || cli_confirm(up->project.cli, up->arguments, error) == 0
+               ? 0
+               : error_prefix(error, "nothing was changed");
+}
+
 static int convert_with_volumes(struct inspection *inspection, const json_t *volumes,
                                 struct error *error)
 {
@@ -151,10 +158,7 @@ static int convert_with_volumes(struct inspection *inspection, const json_t *vol
     for (size_t i = 0; i < up->services_count; i++)
         loses_data |= warn_of_loss(inspection, &up->services[i],
                                    json_object_get(volumes, up->services[i].compose->name));
-    if (loses_data && !up->project.is_dry_run &&
-        cli_confirm(up->project.cli, up->arguments, error) < 0)
-        return error_prefix(error, "nothing was changed");
-    return 0;
+    return loses_data ? confirm_loss(up, error) : 0;
 }
 
 int up_add_image_volumes(struct up *up, struct error *error)
@@ -178,4 +182,36 @@ int up_add_image_volumes(struct up *up, struct error *error)
     json_decref(inspection.known);
     json_decref(inspection.claims);
     return result;
+}
+
+/* Warns, and returns true, if the revision has no volume at a VOLUME where the service has one. */
+static bool warn_of_unmounting(struct inspection *inspection, const struct up_service *service)
+{
+    const json_t *workload = service->compose->workload;
+    bool has_any = false;
+    if (!up_writes_data(service->live))
+        return false;
+    JSON_ARRAY_FOREACH (path, read_volumes(inspection, service, service_container(workload),
+                                           !inspection->up->project.is_dry_run, &ERROR_INIT)) {
+        if (!compose_workload_lacks_volume(workload, json_text(path)) ||
+            compose_workload_lacks_volume(service->live, json_text(path)))
+            continue;
+        json_auto_t *message =
+            json_sprintf("service %s had no volume at %s in that revision, so it starts without "
+                         "the data that it has there now",
+                         service->compose->name, json_text(path));
+        output_warning(inspection->up->project.cli, json_text(message));
+        has_any = true;
+    }
+    return has_any;
+}
+
+int up_check_image_volumes(struct up *up, struct error *error)
+{
+    json_auto_t *known = json_object();
+    struct inspection inspection = {.up = up, .known = known, .trusts_namespace = true};
+    bool hides_data = false;
+    for (size_t i = 0; i < up->services_count; i++)
+        hides_data |= warn_of_unmounting(&inspection, &up->services[i]);
+    return hides_data ? confirm_loss(up, error) : 0;
 }

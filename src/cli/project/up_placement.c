@@ -25,6 +25,32 @@ static json_t *live_claim(const struct placing *placing, const char *name)
     return field_find(placing->claims, "metadata.name", name);
 }
 
+static json_t *claim_manifest(const struct placing *placing, const char *name)
+{
+    json_auto_t *wanted = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "v1", "kind",
+                                    "PersistentVolumeClaim", "metadata", "name", name);
+    return project_find(placing->up->project.compose->objects, wanted);
+}
+
+/* Returns a new set of the nodes that have data of the PVCs in a list with commas. */
+static json_t *nodes_of_list(const struct placing *placing, const char *list)
+{
+    json_t *nodes = json_object();
+    for (size_t length; *list != '\0'; list += length + (list[length] == ',')) {
+        length = strcspn(list, ",");
+        const json_t *node = json_object_getn(placing->nodes, list, length);
+        if (node != NULL)
+            (void)json_object_set_new(nodes, json_text(node), json_true());
+    }
+    return nodes;
+}
+
+static bool is_scattered(const struct placing *placing, const char *list)
+{
+    json_auto_t *nodes = nodes_of_list(placing, list);
+    return json_object_size(nodes) > 1;
+}
+
 /* ---- Asking the scheduler */
 
 static void add_to_probe(const struct up_service *service, bool has_resources, json_t *pod,
@@ -142,6 +168,35 @@ static int choose_among_volumes(const struct placing *placing, struct buf *node,
     return best_bytes >= 0 ? 0 : predict_node(placing, NULL, false, node, error);
 }
 
+/* Appends a node for a group without data, unless the first pod may as well choose it. A node with
+ * data that an inactive service needs as well comes first. If no node suits all services, the pods
+ * that have to wait will explain why.
+ *
+ * If the run skips services, the first pod might also bind a PVC of theirs, which would then have a
+ * node but no data that could move. */
+static void choose_for_new_volumes(const struct placing *placing, struct buf *node)
+{
+    const struct up *up = placing->up;
+    const char *list = "";
+    bool is_partial = false;
+    JSON_ARRAY_FOREACH (name, field_at(placing->group, "claims"))
+        if (list[0] == '\0')
+            list = project_annotation(claim_manifest(placing, json_text(name)),
+                                      MODEL_ANNOTATION_VOLUME_GROUP);
+    for (size_t i = 0; i < up->services_count; i++)
+        is_partial = is_partial || up->services[i].stage == UP_SKIPPED;
+    const bool is_listed = list[0] != '\0';
+    if (!is_listed && json_array_size(field_at(placing->group, "services")) == 1)
+        return;
+    if (!is_demanding(placing, true) && !(is_partial && is_listed))
+        return;
+    json_auto_t *nodes = nodes_of_list(placing, list);
+    JSON_OBJECT_FOREACH (name, unused, nodes)
+        if (predict_node(placing, name, true, node, &ERROR_INIT) == 0)
+            return;
+    (void)predict_node(placing, NULL, true, node, &ERROR_INIT);
+}
+
 static bool has_local_path(const struct placing *placing)
 {
     JSON_ARRAY_FOREACH (path, field_at(placing->group, "paths"))
@@ -203,13 +258,6 @@ static int gather_volumes(const struct placing *placing, const char *node, bool 
     return 0;
 }
 
-static json_t *claim_manifest(const struct placing *placing, const char *name)
-{
-    json_auto_t *wanted = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "v1", "kind",
-                                    "PersistentVolumeClaim", "metadata", "name", name);
-    return project_find(placing->up->project.compose->objects, wanted);
-}
-
 /* A PVC with data keeps its annotation, which no longer has an effect, so that it is unchanged. */
 static void select_node(const struct placing *placing, const char *node)
 {
@@ -234,9 +282,7 @@ static size_t count_selected(const struct up *up, const json_t *group)
     return count;
 }
 
-/* `is_partial` is set if the run skips some service. A pod would then bind the first PVC of its
- * group, which may be that service's, and leave it without data. */
-static int place_group(const struct placing *placing, bool is_partial, struct error *error)
+static int place_group(const struct placing *placing, struct error *error)
 {
     const json_t *group = placing->group;
     const bool has_paths = json_array_size(field_at(group, "paths")) > 0;
@@ -247,28 +293,13 @@ static int place_group(const struct placing *placing, bool is_partial, struct er
     if (node.size_bytes == 0 && (has_paths ? choose_host(placing, &node, error)
                                            : choose_among_volumes(placing, &node, error)) < 0)
         return -1;
-    /* If no node suits them all, the pods that have to wait will explain why. */
-    if (node.size_bytes == 0 && (is_partial || (json_array_size(field_at(group, "services")) > 1 &&
-                                                is_demanding(placing, true))))
-        (void)predict_node(placing, NULL, true, &node, &ERROR_INIT);
+    if (node.size_bytes == 0)
+        choose_for_new_volumes(placing, &node);
     *error = ERROR_INIT;
     select_node(placing, buf_text(&node));
     if (gather_volumes(placing, buf_text(&node), is_relocated, error) < 0)
         return -1;
     return has_paths ? up_hosts_pin(placing->up, group, buf_text(&node), error) : 0;
-}
-
-/* Returns true if the PVCs in a list of names with commas have data on several nodes. */
-static bool is_scattered(const struct placing *placing, const char *list)
-{
-    json_auto_t *nodes = json_object();
-    for (size_t length; *list != '\0'; list += length + (list[length] == ',')) {
-        length = strcspn(list, ",");
-        const json_t *node = json_object_getn(placing->nodes, list, length);
-        if (node != NULL)
-            (void)json_object_set_new(nodes, json_text(node), json_true());
-    }
-    return json_object_size(nodes) > 1;
 }
 
 /* Volumes that only a skipped or inactive service joins are not moved. They must not count as a
@@ -284,7 +315,7 @@ static void narrow_annotations(const struct placing *placing)
         if (!is_scattered(placing, project_annotation(manifest, MODEL_ANNOTATION_VOLUME_GROUP)))
             continue;
         (void)json_object_del(annotations, MODEL_ANNOTATION_VOLUME_GROUP);
-        if (!is_scattered(placing, buf_text(&own)) &&
+        if (!is_scattered(placing, buf_text(&own)) && json_array_size(names) > 1 &&
             json_array_size(names) <= MODEL_VOLUME_GROUP_NAMES_MAX)
             (void)json_object_set_new(annotations, MODEL_ANNOTATION_VOLUME_GROUP,
                                       json_string(buf_text(&own)));
@@ -295,7 +326,6 @@ int up_place(struct up *up, struct error *error)
 {
     json_auto_t *claims = NULL, *nodes = json_object(), *shared = json_object();
     json_auto_t *all = compose_project_groups(up->project.compose, NULL);
-    bool is_partial = false;
     if (json_array_size(all) == 0)
         return 0;
     if (resource_list(up->project.client, &model_kind_persistentvolumeclaim,
@@ -308,14 +338,12 @@ int up_place(struct up *up, struct error *error)
         else if (!model_claim_awaits_data(claim))
             (void)json_object_set(shared, project_name(claim), json_true());
     }
-    for (size_t i = 0; i < up->services_count; i++)
-        is_partial = is_partial || up->services[i].stage == UP_SKIPPED;
     json_auto_t *groups = compose_project_groups(up->project.compose, shared);
     JSON_ARRAY_FOREACH (group, groups) {
         const struct placing placing = {up, group, claims, nodes};
         if (count_selected(up, group) == 0)
             select_node(&placing, "");
-        else if (place_group(&placing, is_partial, error) < 0)
+        else if (place_group(&placing, error) < 0)
             return error_prefix(error, "no service was changed");
     }
     JSON_ARRAY_FOREACH (group, groups)
