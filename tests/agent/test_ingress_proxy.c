@@ -142,6 +142,26 @@ START_TEST(names_the_address_of_a_service)
 }
 END_TEST
 
+START_TEST(names_the_tasks_of_a_compose_service)
+{
+    const struct model_service spec = {.all_ports = true, .has_tasks_name = true};
+    const struct service_endpoint pods[] = {
+        {.ip = IP(10, 1, 0, 2), .hostname = "", .ready = true},
+        {.ip = IP(10, 1, 0, 3), .hostname = ""},
+        {.ip = IP(10, 1, 0, 4), .hostname = "", .terminating = true}};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = "web",
+                                    .cluster_ip = IP(10, 96, 0, 1),
+                                    .endpoints = pods,
+                                    .endpoints_count = 3};
+    expect_entries(&service, false,
+                   "web.shop.svc.cluster.local 1/4\n"
+                   "1.0.96.10.in-addr.arpa 12/28\n"
+                   "tasks.web.shop.svc.cluster.local 1/4 1/4\n");
+}
+END_TEST
+
 /* TCP and UDP ports with the same number count as one server. A port that the pod lacks is
  * skipped. */
 START_TEST(each_server_gets_one_record)
@@ -459,6 +479,7 @@ int main(void)
                         (int)(sizeof(resolvers) / sizeof(resolvers[0])));
     tcase_add_test(cases, names_pods_of_a_headless_service);
     tcase_add_test(cases, names_the_address_of_a_service);
+    tcase_add_test(cases, names_the_tasks_of_a_compose_service);
     tcase_add_test(cases, each_server_gets_one_record);
     tcase_add_test(cases, pods_with_one_hostname_share_its_entry);
     tcase_add_test(cases, table_cache_reports_changes_and_replays_all);
