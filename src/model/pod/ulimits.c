@@ -1,6 +1,5 @@
 #include "model/pod/ulimits.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,12 +34,13 @@ static const struct ulimit_type {
 static const char *read_limit(const char *text, char prefix, uint64_t *ret_value)
 {
     char *end = NULL;
-    if (text == NULL || text[0] != prefix || !is_digit(text[1 + (text[1] == '-')]))
+    if (text == NULL || *text++ != prefix)
         return NULL;
-    errno = 0;
-    const long long value = strtoll(text + 1, &end, 10);
-    *ret_value = (uint64_t)value;
-    return errno == 0 && value >= -1 ? end : NULL;
+    *ret_value = UINT64_MAX;
+    if (string_has_prefix(text, "-1"))
+        return text + 2;
+    *ret_value = strtoull(text, &end, 10);
+    return is_digit(text[0]) && *ret_value <= INT64_MAX ? end : NULL;
 }
 
 /* Returns the rest of the text, or NULL. */
