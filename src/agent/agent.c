@@ -54,6 +54,7 @@
 #include "snapshots/snapshots.h"
 #include "state/crash_quarantine.h"
 #include "state/crashes.h"
+#include "state/history_file.h"
 #include "state/persistence.h"
 #include "state/step.h"
 #include "state/submit.h"
@@ -253,6 +254,7 @@ static int open_workloads(struct agent *agent, struct error *error)
         return 0;
     }
     floating_open(agent); /* First, because the addresses of a killed agent expire soon. */
+    history_file_open(agent);
     metadata_access_open(agent);
     if (containers_open(agent, error) < 0)
         return -1;
@@ -343,6 +345,7 @@ static void close_all(struct agent *agent)
 
 static void free_all(struct agent *agent)
 {
+    history_file_free(agent);
     listeners_free(agent);
     snapshots_free(agent);
     backups_free(agent);

@@ -95,6 +95,7 @@ struct agent {
     uint64_t identity_caller;
     uv_timer_t sweep_timer, usage_timer;
     boot_ms_t usage_boot_ms; /* When pod usage was last reported. */
+    struct history_file *history_file;
     bool leaves, has_left;
     uv_timer_t left_timer; /* Stops the agent after it has left the cluster. */
     /* Another host has taken over this node's identity, so pods must stop when the agent does. */

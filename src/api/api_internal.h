@@ -52,6 +52,7 @@ struct api {
     struct calls *calls;
     struct rate_limiter *rates; /* Of the requests of users and tenants. */
     struct recorder *recorder;
+    struct history_store *history;
     struct alerter *alerter;
     struct definitions *definitions;
     struct extensions *extensions;

@@ -126,6 +126,8 @@ static const struct {
     {"PUT /shoal/v1/events/{name}/held", OWNER "p"},
     {"GET /shoal/v1/gossip", CLUSTER},
     {"GET /shoal/v1/gossip/trace", OWNER},
+    {"GET /shoal/v1/history/{name}", CLUSTER}, /* Without a namespace parameter. */
+    {"GET /shoal/v1/history/{name}/here", OWNER "p"},
     {"GET /shoal/v1/images", CLUSTER},
     {"POST /shoal/v1/images", OWNER},
     {"DELETE /shoal/v1/images", OWNER},

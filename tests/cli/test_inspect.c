@@ -423,6 +423,35 @@ START_TEST(test_top_of_the_last_hour)
 }
 END_TEST
 
+START_TEST(test_a_week_of_history)
+{
+    static const struct fake_exchange usage[] = {
+        {.request = "GET /shoal/v1/history/usage?namespace=default&for=Deployment%2Fweb&"
+                    "sinceSeconds=604800",
+         .status = 200,
+         .body = "{\"items\":[[0,4,1024],[900,8,20480],[1800,0,1024]],\"unavailable\":[\"m2\"]}"}};
+    struct fake_run run = FAKE_RUN(usage, "top", "deploy/web", "--since", "7d");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "20Mi   ▁█▁        1970-01-01T00:15:00Z\n");
+    ck_assert_ptr_null(strstr(run.out, "sent"));
+    EXPECT_HAS(run.err, "the history of node m2 is unavailable");
+    fake_run_fini(&run);
+    static const struct fake_exchange warnings[] = {
+        {.request = "GET /shoal/v1/history/warnings?namespace=default&for=CronJob%2Fc&"
+                    "sinceSeconds=43200",
+         .status = 200,
+         .body = "{\"items\":[{\"type\":\"Warning\",\"message\":\"exit code 3\","
+                 "\"involvedObject\":{\"kind\":\"Pod\",\"name\":\"p\"}}],\"truncated\":true}"}};
+    run = FAKE_RUN(warnings, "events", "cronjob/c", "--since", "12h");
+    EXPECT_HAS(run.out, "exit code 3");
+    EXPECT_HAS(run.err, "some warnings are left out");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("events", "--since", "12h", "-w");
+    ck_assert_int_eq(run.code, 2);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_logs)
 {
     static const struct fake_exchange script[] = {
@@ -713,6 +742,7 @@ int main(void)
     tcase_add_test(tcase, test_gossip_trace);
     tcase_add_test(tcase, test_top_shows_gpus);
     tcase_add_test(tcase, test_top_of_the_last_hour);
+    tcase_add_test(tcase, test_a_week_of_history);
     tcase_add_test(tcase, test_logs);
     tcase_add_test(tcase, test_logs_of_a_deleted_workload);
     tcase_add_test(tcase, test_image_load);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "api/history.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "ingress_proxy/ingress_proxy.h"
@@ -13,11 +14,13 @@
 #include "runtime/active_pods.h"
 #include "runtime/runtime.h"
 #include "scrapes/scrapes.h"
+#include "state/history_file.h"
 #include "state/step.h"
 
 #define USAGE_MS 15000
 
 struct pod_usages {
+    struct api *api;
     struct wire_pod_usage *items;
     size_t count, capacity;
 };
@@ -36,18 +39,22 @@ static void add_pod(void *user, const struct pod_usage *usage)
     *usage_item = (struct wire_pod_usage){.cpu_milli = saturate_u32(cpu_nano / 1000000),
                                           .memory_kib = saturate_u32(memory_bytes >> 10)};
     pod_id_parse(usage->id, usage_item->pod_uid);
+    api_history_add_pod(pod_usages->api, usage_item->pod_uid, cpu_nano, memory_bytes);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    struct pod_usages pod_usages = {.items = NULL};
+    struct pod_usages pod_usages = {.api = agent->api};
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     struct request_rates rates = {.agent = agent, .elapsed_ms = now_boot_ms - agent->usage_boot_ms};
     if (agent->closing || agent->shut_down || rates.elapsed_ms == 0)
         return;
     agent->usage_boot_ms = now_boot_ms;
     runtime_each_usage(agent->runtime, false, add_pod, &pod_usages);
+    const struct usage node_usage = runtime_node_usage(agent->runtime);
+    api_history_add_node(agent->api, &node_usage);
+    history_file_update(agent);
     ingress_proxy_each_request_delta(agent, request_rates_add, &rates);
     on_demand_each_activity(agent, request_rates_add_connections, &rates);
     request_rates_add_up(&rates);

@@ -8,6 +8,7 @@
 #include "base/memory_auto.h"
 #include "event_ring.h"
 #include "events_internal.h"
+#include "history/history.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 
@@ -67,6 +68,7 @@ void api_object_event(struct api *api, const struct api_object_event *event)
             event_store_find(&api->events->store, model_key_format(&key, key_text));
         uint64_t version = backend_stamp(api, json, held != NULL ? held->object.version : 0);
         normalize(json);
+        history_add_event(api, json, true);
         MEM_AUTO char *text = backend_dump(json);
         events_keep(api->events,
                     &(struct text_object){.key = key_text, .text = text, .version = version}, 0);

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "events_internal.h"
+#include "history/history.h"
 #include "shoal/leases.h"
 
 bool held_is_obsolete(struct events *events, const char *namespace_name,
@@ -82,6 +83,8 @@ enum error_code held_put(struct events *events, const struct backend_write *writ
     event.text = text;
     if (!write->dry_run)
         events_keep(events, &event, 0);
+    if (!write->dry_run && !write->deletes)
+        history_add_event(events->api, write->object, false);
     (void)text_table_put(ret_events, &event, 0);
     return ERROR_NONE;
 }

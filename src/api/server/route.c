@@ -18,6 +18,7 @@
 #include "dashboard.h"
 #include "events/events.h"
 #include "floating/floating.h"
+#include "history/history.h"
 #include "kinds/kinds.h"
 #include "leases/leases.h"
 #include "metrics/metrics.h"
@@ -115,6 +116,8 @@ static const struct route routes[] = {
     {HTTP1_PUT, "/shoal/v1/events/{name}/held", events_held_put, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/gossip", gossip_handle, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_GET, "/shoal/v1/gossip/trace", trace_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/history/{name}", history_query_all, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/shoal/v1/history/{name}/here", history_query_here, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/images", images_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_POST, "/shoal/v1/images", NULL, images_load_begin, RULE_OWNER},
     {HTTP1_DELETE, "/shoal/v1/images", images_remove, NULL, RULE_OWNER},

@@ -22,6 +22,7 @@
 #include "custom/definitions.h"
 #include "events/events.h"
 #include "events/recorder.h"
+#include "history/history_store.h"
 #include "notifications.h"
 #include "pods/missing_versions.h"
 #include "read/remainders.h"
@@ -47,6 +48,7 @@ struct api *api_new(const struct api_host *host)
     api->events = events_new(api);
     api->caches = backend_caches_new(api);
     api->recorder = recorder_new();
+    api->history = MEM_NEW(struct history_store);
     api->definitions = definitions_new();
     api->extensions = extensions_new();
     api->metric_polls = metric_polls_new(api);
@@ -72,6 +74,8 @@ void api_free(struct api *api)
     events_free(api->events);
     backend_caches_free(api->caches);
     recorder_free(api->recorder);
+    history_store_fini(api->history);
+    mem_free(api->history);
     extensions_free(api->extensions);
     metric_polls_free(api->metric_polls);
     json_decref(api->local_apiservices);

@@ -6,8 +6,10 @@
 
 #include "base/json_foreach.h"
 #include "base/json_list.h"
+#include "client/past.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
 #include "output/columns.h"
 
 #define DESCRIBED_COUNT_MAX 20
@@ -17,6 +19,9 @@ static const struct cli_option options[] = {
     {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
     {.name = "for", .value = "KIND/NAME", .help = "Show only events for this object and its pods"},
     {.name = "types", .value = "TYPES", .help = "Show only these event types: Warning, Normal"},
+    {.name = "since",
+     .value = "DURATION",
+     .help = "Show the warnings of up to a week, such as 12h or 7d"},
     {.name = "watch", .letter = 'w', .help = "After listing, watch for new events"},
     {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
@@ -188,6 +193,34 @@ static int run(struct events *events, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(events->cli, &error) : CLI_OK;
 }
 
+static int run_past(struct events *events, const struct cli_arguments *arguments, uint64_t since_ms)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *items = NULL;
+    const struct past_query query = {"warnings", events->namespace_name, events->kind, events->name,
+                                     since_ms};
+    if (cli_connect(events->cli, arguments, &events->client, &error) < 0 ||
+        past_get(events->cli, events->client, &query, &items, &error) < 0)
+        return cli_fail(events->cli, &error);
+    events->name = NULL; /* The nodes have selected them, and know the owners of deleted pods. */
+    if (show(events, items, SIZE_MAX / 2) == 0)
+        (void)fprintf(events->cli->io.err, "No warnings found.\n");
+    return CLI_OK;
+}
+
+static int take_since(const struct cli_arguments *arguments, uint64_t *ret_since_ms,
+                      struct error *error)
+{
+    const char *since = cli_value(arguments, "since"), *types = cli_value(arguments, "types");
+    if (since == NULL)
+        return 0;
+    if (cli_flag(arguments, "watch", false) || (types != NULL && strcasecmp(types, "Warning") != 0))
+        return error_set(error, ERROR_INVALID,
+                         "--since shows only past warnings, so it cannot be used with --watch or "
+                         "other --types");
+    return duration_parse(since, ret_since_ms, error) < 0 ? error_prefix(error, "--since") : 0;
+}
+
 /* Parses the object whose events to show, from the operands or --for. */
 static int take_subject(const struct cli_arguments *arguments, struct events *events,
                         struct resources *subject, struct error *error)
@@ -225,9 +258,13 @@ static int run_events(struct cli *cli, const struct cli_arguments *arguments)
     events.namespace_name =
         cli_flag(arguments, "all-namespaces", false) ? NULL : resource_namespace(arguments);
     events.table = TABLE_INIT;
-    int code = take_subject(arguments, &events, &subject, &error) < 0
-                   ? cli_usage_error(cli, arguments, "%s", error.message)
-                   : run(&events, arguments);
+    uint64_t since_ms = 0;
+    int code = CLI_OK;
+    if (take_subject(arguments, &events, &subject, &error) < 0 ||
+        take_since(arguments, &since_ms, &error) < 0)
+        code = cli_usage_error(cli, arguments, "%s", error.message);
+    else
+        code = since_ms > 0 ? run_past(&events, arguments, since_ms) : run(&events, arguments);
     resources_fini(&subject);
     buf_fini(&events.line);
     table_fini(&events.table);
@@ -240,10 +277,12 @@ const struct cli_command command_events = {
     .summary = "List recent events",
     .description = "Events record where pods started, why containers exited or failed to start, "
                    "and which nodes\n"
-                   "joined or left. Each node keeps its latest 500 until its agent restarts. "
-                   "Repeats are counted.",
+                   "joined or left. They are kept for an hour. With --since, the command shows "
+                   "warnings of up to\n"
+                   "a week, with the latest of each kind for each hour.",
     .examples = "shoal events\n"
                 "shoal events deployment/web\n"
+                "shoal events cronjob/export --since 2d\n"
                 "shoal events -A --types Warning -w",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,

@@ -6,12 +6,16 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "client/client.h"
+#include "client/past.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
 #include "top_history.h"
+
+/* How long nodes keep every sample of their running pods and of themselves. */
+#define SAMPLES_KEPT_MS 3600000
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
@@ -26,7 +30,7 @@ static const struct cli_option options[] = {
      .help = "Sort by usage, highest first (default: by name)"},
     {.name = "since",
      .value = "DURATION",
-     .help = "Show the history of one pod or node, such as 10m (at most 1h)"},
+     .help = "Show the history of one pod, workload or node, such as 10m or 7d"},
     {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
 };
@@ -268,9 +272,15 @@ static int run_history(struct top *top)
 {
     const struct buf none = BUF_INIT;
     struct error error = ERROR_INIT;
-    return read_metrics(top, &none, &error) < 0
-               ? cli_fail(top->cli, &error)
-               : top_history_print(top->cli, top->metrics, top->headers);
+    const struct past_query query = {"usage", top->namespace_name, top->kind, top->name,
+                                     top->since_ms};
+    const bool needs_week = top->since_ms > SAMPLES_KEPT_MS ||
+                            (top->kind != &model_kind_pod && top->kind != &model_kind_node);
+    if ((needs_week ? past_get(top->cli, top->client, &query, &top->metrics, &error)
+                    : read_metrics(top, &none, &error)) < 0)
+        return cli_fail(top->cli, &error);
+    return top_history_print(top->cli, needs_week ? top->metrics : field_at(top->metrics, "hour"),
+                             top->headers);
 }
 
 static int run(struct top *top)
@@ -329,19 +339,21 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
     bool is_node = top.kind == &model_kind_node;
     if (!is_node && !cli_flag(arguments, "all-namespaces", false))
         top.namespace_name = resource_namespace(arguments);
-    if (resources.count != 1 || (!is_node && top.kind != &model_kind_pod))
+    const bool has_history = since != NULL && top.kind->pod_keys != NULL;
+    if (resources.count != 1 || (!is_node && top.kind != &model_kind_pod && !has_history))
         code = cli_usage_error(cli, arguments, "specify 'pods' or 'nodes' and at most one name");
     else if (top.name != NULL && !is_node && top.namespace_name == NULL)
         code = cli_usage_error(cli, arguments, "a name cannot be used with --all-namespaces");
     else if (since != NULL && (top.name == NULL || top.containers))
-        code = cli_usage_error(cli, arguments,
-                               "--since requires a single pod or node: shoal top pod NAME");
+        code = cli_usage_error(
+            cli, arguments,
+            "--since requires a single pod or node, or a workload: shoal top pod NAME");
     else if (since != NULL && duration_parse(since, &top.since_ms, &error) < 0)
         code = cli_usage_error(cli, arguments, "--since: %s", error.message);
     else if (cli_connect(cli, arguments, &top.client, &error) < 0)
         code = cli_fail(cli, &error);
     else
-        code = top.since_ms > 0 ? run_history(&top) : run(&top);
+        code = since != NULL ? run_history(&top) : run(&top);
     json_decref(top.metrics);
     json_decref(top.objects);
     mem_free(top.rows);
@@ -356,11 +368,15 @@ const struct cli_command command_top = {
     .description =
         "Shows current usage (measured over 15 s), the containers' requests, and the peaks of\n"
         "the last hour. GPU% is the average of the GPUs. The GPU columns describe whole cards,\n"
-        "even if pods share them.",
+        "even if pods share them.\n\n"
+        "With --since of more than an hour, or for a workload, it shows steps of 15 minutes for "
+        "up\n"
+        "to a week: the mean CPU usage and the peak memory usage of the busiest pod.",
     .examples = "shoal top nodes\n"
                 "shoal top pods -A --sort-by memory\n"
                 "shoal top pod web-0 --containers\n"
-                "shoal top pod web-0 --since 1h",
+                "shoal top pod web-0 --since 1h\n"
+                "shoal top deployment/web --since 7d",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/json_foreach.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
 
@@ -51,8 +52,8 @@ static void put_amount(struct table *table, enum column column, uint64_t value)
         table_cell(table, TONE_NONE, "%" PRIu64 "Ki/s", value >> 10);
 }
 
-/* Adds a sparkline. Each bar is an interval's mean relative to the maximum; intervals without
- * samples are blank. */
+/* Adds a sparkline. Each bar is an interval's highest value relative to the maximum, so that a
+ * spike shows; intervals without samples are blank. */
 static void put_bars(struct table *table, const json_t *points, enum column column, uint64_t max)
 {
     static const char *const bars[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
@@ -70,11 +71,17 @@ static void put_bars(struct table *table, const json_t *points, enum column colu
     }
     for (size_t i = 0; i < parts_count; i++)
         buf_append_text(&text,
-                        parts[i].count == 0 ? " " : bars[max > 0 ? mean(&parts[i]) * 7 / max : 0]);
+                        parts[i].count == 0 ? " " : bars[max > 0 ? parts[i].max * 7 / max : 0]);
     table_cell(table, TONE_NONE, "%s", buf_text(&text));
 }
 
-int top_history_print(struct cli *cli, const json_t *metrics, bool headers)
+/* The points of the week's history have no network usage. */
+static bool is_coarse(const json_t *points)
+{
+    return json_array_size(json_array_get(points, 0)) <= COLUMN_RECEIVED;
+}
+
+static void put_history_row(struct table *table, const json_t *points, enum column column)
 {
     static const char *const names[] = {
         [COLUMN_CPU] = "cpu",
@@ -82,7 +89,25 @@ int top_history_print(struct cli *cli, const json_t *metrics, bool headers)
         [COLUMN_RECEIVED] = "received",
         [COLUMN_SENT] = "sent",
     };
-    const json_t *points = json_object_get(metrics, "hour");
+    char time[TIMESTAMP_TEXT_BYTES_MAX];
+    struct summary all = {.count = 0};
+    uint64_t max_at_s = 0;
+    JSON_ARRAY_FOREACH (point, points) {
+        add(&all, value_at(point, column));
+        if (value_at(point, column) == all.max)
+            max_at_s = value_at(point, COLUMN_TIME);
+    }
+    table_cell(table, TONE_NONE, "%s", names[column]);
+    put_amount(table, column, all.min);
+    put_amount(table, column, mean(&all));
+    put_amount(table, column, all.max);
+    put_bars(table, points, column, all.max);
+    if (is_coarse(points))
+        table_cell(table, TONE_NONE, "%s", timestamp_format(max_at_s * 1000, time));
+}
+
+int top_history_print(struct cli *cli, const json_t *points, bool headers)
+{
     size_t count = json_array_size(points);
     char duration[TIMESTAMP_TEXT_BYTES_MAX], last[TIMESTAMP_TEXT_BYTES_MAX + 8];
     table_auto_t table = TABLE_INIT;
@@ -97,16 +122,11 @@ int top_history_print(struct cli *cli, const json_t *metrics, bool headers)
     table.headers_plain = true;
     for (size_t i = 0; i < sizeof(titles) / sizeof(titles[0]); i++)
         table_column(&table, titles[i]);
-    for (enum column column = COLUMN_CPU; column <= COLUMN_SENT; column++) {
-        struct summary all = {.count = 0};
-        for (size_t i = 0; i < count; i++)
-            add(&all, value_at(json_array_get(points, i), column));
-        table_cell(&table, TONE_NONE, "%s", names[column]);
-        put_amount(&table, column, all.min);
-        put_amount(&table, column, mean(&all));
-        put_amount(&table, column, all.max);
-        put_bars(&table, points, column, all.max);
-    }
+    if (is_coarse(points))
+        table_column(&table, "MAX AT");
+    for (enum column column = COLUMN_CPU;
+         column <= (is_coarse(points) ? COLUMN_MEMORY : COLUMN_SENT); column++)
+        put_history_row(&table, points, column);
     table_print(&table, cli, headers);
     return CLI_OK;
 }

@@ -1,4 +1,4 @@
-/* Usage history of one pod or node, for `shoal top pod NAME --since 1h`. */
+/* Usage history of one pod, workload or node, for `shoal top pod NAME --since 1h`. */
 #ifndef SHOAL_CLI_STATUS_TOP_HISTORY_H
 #define SHOAL_CLI_STATUS_TOP_HISTORY_H
 
@@ -7,7 +7,7 @@
 #include "cli_internal.h"
 
 /* Prints the minimum, mean, maximum and a sparkline for the "hour" field of a metrics.k8s.io
- * response (api/metrics/usage.c). Returns the exit code. */
-int top_history_print(struct cli *cli, const json_t *metrics, bool headers);
+ * response (api/metrics/usage.c), or for the items of `past_get`. Returns the exit code. */
+int top_history_print(struct cli *cli, const json_t *points, bool headers);
 
 #endif
