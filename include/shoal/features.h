@@ -37,5 +37,7 @@
 /* Pods of Deployments that complete, devices, Swarm's templates and unsafe sysctls
  * (docs/adr/0225). */
 #define CORE_FEATURE_DOCKER_DEFAULTS 13
+/* Every node records how the runs of a schedule ended (docs/adr/0227). */
+#define CORE_FEATURE_RUN_OUTCOMES 13
 
 #endif

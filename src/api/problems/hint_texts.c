@@ -155,6 +155,22 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_JOB_DEADLINE] = "Raise activeDeadlineSeconds in the Job's manifest. Remove the failed "
                           "Job with `shoal delete {object}`.",
 
+    /* Problems with a memory */
+    [HINT_REPEATED_CRASHES] =
+        "Read why the container exited with `shoal logs {other} -c {container} -n {namespace} "
+        "--previous`. `shoal events {object} --since 7d` lists the earlier crashes.",
+    [HINT_REPEATED_OOM] = "Raise the memory limit of container {container} {edit}. `shoal top "
+                          "{object} --since 7d` shows how its usage has grown.",
+    [HINT_CRONJOB_FAILED] =
+        "Read why the run failed with `shoal logs {object} --since 7d --tail 20`. The problem ends "
+        "when a run succeeds. To start one now, run `shoal create job {other} --from "
+        "cronjob/{name} -n {namespace}`.",
+    [HINT_PIPELINE_FAILED] = "Find the run that failed or hangs with `shoal get pipelineruns -n "
+                             "{namespace}`. The problem ends when a scheduled run succeeds.",
+    [HINT_RUN_OVERDUE] =
+        "See which runs are active with `shoal describe {object}`, and delete one that hangs. "
+        "Limit the duration of runs with activeDeadlineSeconds {edit}.",
+
     /* Volumes */
     [HINT_REPLICA_FAILING] = "Check the disk space and the network of the replica's node. `shoal "
                              "volume list -n {namespace}` shows the state of each replica.",

@@ -244,7 +244,9 @@ static void take_properties(struct problem_scan *scan, struct problem *problem,
     problem->severity = finding->type->severity;
 }
 
-static void create(struct problem_scan *scan, const struct finding *finding)
+/* `finding` names the problem, and `detail` describes it. */
+static void create(struct problem_scan *scan, const struct finding *finding,
+                   const struct finding *detail)
 {
     struct problem_list *list = &scan->list;
     MEM_GROW(list->items, list->count, list->capacity);
@@ -261,7 +263,7 @@ static void create(struct problem_scan *scan, const struct finding *finding)
                                 .progress = finding->progress,
                                 .details = json_array()};
     take_properties(scan, problem, finding);
-    add_detail(scan, problem, finding, false);
+    add_detail(scan, problem, detail, false);
     const char *namespace_name = problem->namespace_name;
     json_int_t count = json_integer_value(json_object_get(list->counts, namespace_name));
     (void)json_object_set_new(list->counts, namespace_name, json_integer(count + 1));
@@ -310,7 +312,7 @@ static bool is_over_limit(struct problem_scan *scan, const struct finding *findi
         return false;
     }
     if (find(list, &note) == NULL)
-        create(scan, &note);
+        create(scan, &note, &note);
     return true;
 }
 
@@ -320,9 +322,20 @@ void scan_add(struct problem_scan *scan, const struct finding *finding)
     if (scan->namespace_name[0] != '\0' && strcmp(scan->namespace_name, namespace_name) != 0 &&
         !finding->is_public)
         return;
-    struct problem *problem = find(&scan->list, finding);
+    struct finding subject = *finding;
+    struct problem_type type = *finding->type;
+    if (finding->schedule.kind != NULL && !finding->is_routine) {
+        type.reason = finding->schedule.reason;
+        subject.type = &type;
+        subject.kind = finding->schedule.kind;
+        subject.name = finding->schedule.name;
+        /* The details may describe both the schedule and its pods. */
+        subject.pod = NULL;
+        subject.other_kind = &model_kind_pod;
+    }
+    struct problem *problem = find(&scan->list, &subject);
     if (problem != NULL)
         merge(scan, problem, finding);
-    else if (!is_over_limit(scan, finding))
-        create(scan, finding);
+    else if (!is_over_limit(scan, &subject))
+        create(scan, &subject, finding);
 }

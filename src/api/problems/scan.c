@@ -5,12 +5,15 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "shoal/features.h"
 #include "shoal/quarantine.h"
 
 /* The Services to refresh between two checks of the budget. */
 #define SERVICES_MAX 50
 /* Allows for differences between clocks. */
 #define SLACK_MS 2000
+/* A Job that fails this close to the failure of a node is assumed to have lost a pod there. */
+#define JOB_OUTAGE_MS 120000
 
 static void refresh_services(struct problem_scan *scan)
 {
@@ -42,6 +45,8 @@ static const struct stage {
     {.kind = &model_kind_replicationcontroller, .diagnose = diagnose_workload},
     {.run = attribute_clients},
     {.kind = &model_kind_job, .diagnose = diagnose_workload},
+    {.kind = &model_kind_cronjob, .diagnose = diagnose_schedule},
+    {.kind = &model_kind_pipeline, .diagnose = diagnose_schedule},
     {.kind = &model_kind_persistentvolumeclaim, .diagnose = diagnose_pvc},
     {.run = refresh_services},
     {.kind = &model_kind_ingress, .diagnose = diagnose_ingress},
@@ -64,6 +69,12 @@ wall_ms_t scan_now_wall_ms(const struct problem_scan *scan)
 uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object)
 {
     return object->version.hlc >> 16 <= scan->down_wall_ms + SLACK_MS ? scan->down_node : 0;
+}
+
+bool scan_is_near_outage(const struct problem_scan *scan, wall_ms_t failed_wall_ms)
+{
+    return failed_wall_ms <= scan->down_wall_ms + JOB_OUTAGE_MS &&
+           failed_wall_ms + JOB_OUTAGE_MS >= scan->down_wall_ms;
 }
 
 static bool visit_object(void *context, const struct core_object *object)
@@ -125,6 +136,7 @@ struct problem_scan *problem_scan_new(struct api *api, const char *namespace_nam
     scan->disrupted_namespaces = json_object();
     scan->client_problems = json_array();
     scan->needs = json_object();
+    scan->has_run_outcomes = core_all_support(api->host.core, CORE_FEATURE_RUN_OUTCOMES);
     return scan;
 }
 
@@ -137,5 +149,6 @@ void problem_scan_free(struct problem_scan *scan)
     json_decref(scan->disrupted_namespaces);
     json_decref(scan->client_problems);
     json_decref(scan->needs);
+    json_decref(scan->crashes);
     mem_free(scan);
 }

@@ -34,6 +34,10 @@ struct problem_scan {
     /* What the versions of one workload need, by their hashes (needs.c). */
     json_t *needs;
     uint8_t needs_workload_uid[16];
+    /* The failure record of one workload, or NULL (failures.c). */
+    json_t *crashes;
+    uint8_t crashes_workload_uid[16];
+    bool has_run_outcomes; /* The failure records of schedules are up to date. */
 };
 
 /* Initialize it without designators, so that the compiler rejects a type without a hint. */
@@ -64,6 +68,13 @@ struct finding {
     bool is_routine, is_public, is_credential;
     uint64_t progress;
     uint32_t occurrence; /* If nonzero, part of the key, so that each gets its own alert. */
+    /* If `kind` is set, the object is a run of this schedule. Unless the finding is routine, it is
+     * then part of the schedule's problem, which outlasts the run. */
+    struct {
+        const struct model_kind_info *kind;
+        const char *reason;
+        char name[MODEL_NAME_CHARS_MAX + 1];
+    } schedule;
 };
 
 /* ---- list.c */
@@ -84,6 +95,8 @@ wall_ms_t scan_now_wall_ms(const struct problem_scan *scan);
 /* Returns the node that is down if the object has not been written since that node failed, and
  * otherwise 0. A lack of capacity for such an object is attributed to the failure. */
 uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object);
+/* Returns true if a run that failed at this time is assumed to have lost a pod in the outage. */
+bool scan_is_near_outage(const struct problem_scan *scan, wall_ms_t failed_wall_ms);
 
 /* ---- cluster.c */
 extern const struct problem_type problem_node_down;
@@ -115,6 +128,16 @@ void pod_cause_of_vacancy(const char *reason, struct pod_cause *ret_cause);
  * workload. */
 void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *assignment,
                     struct finding base);
+
+/* ---- failures.c */
+/* Reports the repeated crashes of the pod's workload, which `base` describes. Returns the key of
+ * that problem if it explains why the pod is not Ready, or NULL. The key belongs to the scan. */
+const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assignment *assignment,
+                             struct finding base);
+/* Sets `finding->schedule` if the finding's object is a Job that a CronJob or Pipeline tracks. */
+void schedule_find(struct problem_scan *scan, struct finding *finding);
+void diagnose_schedule(struct problem_scan *scan, const struct core_object *object,
+                       struct finding base);
 
 /* Each of the following gets a stored object, and a finding with its kind, namespace and name. */
 

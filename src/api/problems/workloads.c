@@ -15,8 +15,6 @@
 
 /* How long a new pod may take to pull its image and become Ready. */
 #define STARTUP_MS (HOLD_LONG_S * 1000)
-/* A Job that fails this close to the failure of a node is assumed to have lost a pod there. */
-#define JOB_OUTAGE_MS 120000
 
 static const struct problem_type pods_not_ready = {"PodsNotReady", PROBLEM_SEVERITY_ERROR,
                                                    HOLD_SHORT_S, HINT_POD_UNKNOWN};
@@ -109,9 +107,15 @@ static bool visit_assignment(void *context, const struct wire_assignment *visite
         return true;
     struct finding base = {
         .kind = model_kind_info(key.kind), .namespace_name = key.namespace_name, .name = key.name};
+    const char *crashes_key = diagnose_crashes(scan, &assignment, base);
     if (!is_healthy(&assignment)) {
         base.down_node = node_is_down(scan->api, assignment.node) ? assignment.node : 0;
-        add_pod(scan, pods_present(scan->api, &assignment), base);
+        struct finding finding = base;
+        finding.cause = crashes_key;
+        schedule_find(scan, &finding);
+        /* A failed pod outlives its Job, and the schedule knows whether that still matters. */
+        if (finding.schedule.kind == NULL || assignment.state != WIRE_ASSIGNMENT_STATE_FAILED)
+            add_pod(scan, pods_present(scan->api, &assignment), finding);
     }
     if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && base.down_node == 0)
         diagnose_needs(scan, &assignment, base);
@@ -192,13 +196,13 @@ static void diagnose_job(struct problem_scan *scan, const json_t *job, struct fi
     wall_ms_t failed_wall_ms = 0;
     if (strcmp(field_text(failure, "status"), "True") == 0) {
         (void)timestamp_parse(field_text(failure, "lastTransitionTime"), &failed_wall_ms);
-        if (failed_wall_ms > scan->down_wall_ms + JOB_OUTAGE_MS ||
-            failed_wall_ms + JOB_OUTAGE_MS < scan->down_wall_ms)
+        if (!scan_is_near_outage(scan, failed_wall_ms))
             finding.down_node = 0;
         finding.type = &job_failed;
         if (strcmp(field_text(failure, "reason"), "DeadlineExceeded") == 0)
             finding.hint = HINT_JOB_DEADLINE;
-        add_failure(scan, finding, "the Job", failure);
+        if (finding.schedule.kind == NULL) /* The schedule knows whether a later run succeeded. */
+            add_failure(scan, finding, "the Job", failure);
     } else if (strcmp(field_condition(job, "Complete"), "True") != 0 &&
                !field_true(job, "spec.suspend")) {
         finding.progress = (uint64_t)field_number(job, "status.succeeded", 0);
@@ -267,6 +271,7 @@ void diagnose_workload(struct problem_scan *scan, const struct core_object *obje
     (void)snprintf(title, sizeof(title), "%s%s%s/%s", kind->singular,
                    kind->group[0] != '\0' ? "." : "", kind->group, base.name);
     base.label = title;
+    schedule_find(scan, &base);
     base.down_node = scan_outage_after(scan, object);
     if (field_at(workload, "metadata.deletionTimestamp") == NULL)
         (kind->runs_to_completion ? diagnose_job : diagnose_replicas)(scan, workload, base);

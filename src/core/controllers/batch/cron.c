@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "batch/run_outcomes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -40,6 +41,7 @@ struct scheduled {
     size_t runs_count, runs_capacity;
     uint64_t last_minute; /* The last scheduled minute that had a run; 0 if none. */
     wall_ms_t succeeded_wall_ms;
+    struct run_outcomes outcomes;
     wall_ms_t now_wall_ms;
     bool was_ahead; /* A run is dated in the future, because a clock was wrong. */
 };
@@ -74,13 +76,18 @@ static void note_run(void *context, const char *text)
     struct model_key key;
     const struct store_object *object = store_object(scheduled->store, text);
     if (object == NULL || !model_key_parse(text, &key) || key.kind != scheduled->kind->run_kind ||
-        !read_minute(key.name, scheduled->key.name, &run.minute) ||
         model_owners_of(object->body, owners) == 0 ||
         memcmp(owners[0].uid, scheduled->uid, sizeof(scheduled->uid)) != 0)
         return;
-    run.minute = history_minute(scheduled, run.minute);
     memcpy(run.uid, object->uid, sizeof(run.uid));
     scheduled->kind->read_end(scheduled->store, &key, run.uid, &run.end);
+    /* A run that a user started counts for the problem of the schedule, and for nothing else. */
+    if (run.end.state != SCHEDULE_ACTIVE)
+        run_outcomes_note(&scheduled->outcomes, object, run.end.state == SCHEDULE_SUCCEEDED,
+                          run.end.ended_wall_ms);
+    if (!read_minute(key.name, scheduled->key.name, &run.minute))
+        return;
+    run.minute = history_minute(scheduled, run.minute);
     run.key = mem_strdup(text);
     MEM_GROW(scheduled->runs, scheduled->runs_count, scheduled->runs_capacity);
     scheduled->runs[scheduled->runs_count++] = run;
@@ -292,6 +299,7 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
     } else {
         memcpy(scheduled.uid, view->object->uid, sizeof(scheduled.uid));
         read_progress(&scheduled);
+        run_outcomes_read(view, &scheduled.outcomes);
         find_runs(&scheduled, writer);
         uint64_t minute = json_is_true(json_object_get(spec, "suspend"))
                               ? 0
@@ -300,6 +308,7 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
             minute > 0 && view->lacks_majority && kind->is_leased && schedule_needs_majority(json);
         if (minute > 0 && !waits)
             start(&scheduled, writer, json, minute);
+        run_outcomes_write(&scheduled.outcomes, writer, &schedule, spec);
         delete_old(&scheduled, writer, SCHEDULE_SUCCEEDED,
                    json_object_get(spec, kind->succeeded_limit));
         delete_old(&scheduled, writer, SCHEDULE_FAILED, json_object_get(spec, kind->failed_limit));

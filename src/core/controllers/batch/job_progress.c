@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "batch/run_outcomes.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
 #include "model/encoding/json_field.h"
@@ -126,6 +127,8 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     wall_ms_t over_wall_ms = ended_wall_ms + (uint64_t)ttl_seconds * 1000;
     if (over_wall_ms > view->now.wall_ms)
         return view->now.boot_ms + (over_wall_ms - view->now.wall_ms);
+    if (run_outcomes_await(view, ended_wall_ms))
+        return view->now.boot_ms + RECORDED_MS;
     object_expire(writer);
     return BOOT_MS_NEVER;
 }

@@ -7,6 +7,7 @@
 #include "controllers/lease_stops.h"
 #include "lifecycle/lease_stops.h"
 #include "lifecycle/phase.h"
+#include "pods/crashes.h"
 #include "volumes/replication.h"
 
 /* Builds a minimal spec from an assignment's requests, for the allocator, when the pod's version is
@@ -146,7 +147,9 @@ void control_adopt(struct control *control, const struct control_view *view,
     adopted.ended_attempt = (last != NULL ? last : assignment)->ended_attempt;
     adopted.ended_by_failure = (last != NULL ? last : assignment)->ended_by_failure;
     pod_apply_status(&ctx, pod, &adopted, status);
+    json_auto_t *crash = crashes_find(last, &adopted);
     pod_publish(&ctx, &adopted, NULL, 0);
+    crashes_record(&ctx, pod->workload, crash);
     if (is_finished(&adopted))
         pod_finish(&ctx, pod, &adopted);
     else if (last != NULL && last->state == WIRE_ASSIGNMENT_STATE_STOPPING &&

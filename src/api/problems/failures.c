@@ -1,0 +1,208 @@
+/* The problems that have a memory: workloads whose containers keep crashing, and schedules whose
+ * runs do not succeed. The core decides when they start and end, and writes that into a failure
+ * record (model/object/failure_record.h, docs/adr/0227). */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "lookup/lookup.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/failure_record.h"
+#include "model/units/timestamp.h"
+#include "scan.h"
+
+/* Crashes that are further apart do not explain why a pod is down now. */
+#define RAPID_CRASHES_MS 3600000
+/* A Job of a Pipeline belongs to a PipelineRun, which belongs to the Pipeline. */
+#define SCHEDULE_DEPTH_MAX 2
+
+static const struct problem_type slow_crashes = {"PodsRestarting", PROBLEM_SEVERITY_WARNING,
+                                                 HOLD_NODE_S, HINT_REPEATED_CRASHES};
+/* This one takes the place of PodsNotReady, and so has its severity. */
+static const struct problem_type rapid_crashes = {"PodsRestarting", PROBLEM_SEVERITY_ERROR,
+                                                  HOLD_NODE_S, HINT_REPEATED_CRASHES};
+
+static const struct scheduled_kind {
+    const struct model_kind_info *kind;
+    struct problem_type type;
+    enum hint overdue_hint;
+} scheduled_kinds[] = {
+    {&model_kind_cronjob,
+     {"CronJobFailing", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S, HINT_CRONJOB_FAILED},
+     HINT_RUN_OVERDUE},
+    {&model_kind_pipeline,
+     {"PipelineFailing", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S, HINT_PIPELINE_FAILED},
+     HINT_PIPELINE_FAILED},
+};
+
+static json_t *failures_of(const struct problem_scan *scan, const char *owner_key,
+                           const uint8_t uid[static 16])
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object record;
+    return core_object(scan->api->host.core, model_failure_key(owner_key, uid, key), &record)
+               ? model_body_parse(record.body)
+               : NULL;
+}
+
+static wall_ms_t failure_time(const json_t *record, const char *name)
+{
+    return (wall_ms_t)field_number(record, name, 0);
+}
+
+/* ---- Crashes */
+
+/* Returns the workload's record if it is a problem now, or NULL. The assignments of a workload are
+ * adjacent, so it is read once in a scan. */
+static const json_t *crashes_of(struct problem_scan *scan, const struct wire_assignment *assignment)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
+    if (memcmp(scan->crashes_workload_uid, assignment->slot.workload_uid, 16) != 0) {
+        memcpy(scan->crashes_workload_uid, assignment->slot.workload_uid, 16);
+        (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
+                       (const char *)assignment->workload_key.data);
+        json_decref(scan->crashes);
+        scan->crashes = failures_of(scan, key, assignment->slot.workload_uid);
+    }
+    const wall_ms_t until_wall_ms = failure_time(scan->crashes, "until");
+    /* A time that is further ahead comes from a wrong clock. */
+    return now_wall_ms < until_wall_ms && until_wall_ms < now_wall_ms + 2 * MODEL_CRASH_MEMORY_MS
+               ? scan->crashes
+               : NULL;
+}
+
+static void add_crashes(struct problem_scan *scan, const json_t *record, struct finding finding)
+{
+    buf_auto_t label = BUF_INIT, message = BUF_INIT;
+    char time[TIMESTAMP_TEXT_BYTES_MAX];
+    const char *reason = field_text(record, "reason");
+    const bool is_oom = strcmp(reason, "OOMKilled") == 0;
+    finding.container = field_text(record, "container");
+    finding.other = field_text(record, "pod");
+    buf_printf(&label, "%s/%s", finding.kind->singular, finding.name);
+    buf_printf(&message, "restarted at least %" PRId64 " times; container %s of pod %s last ",
+               field_number(record, "count", 0), finding.container, finding.other);
+    if (is_oom)
+        buf_append_text(&message, "ran out of memory (OOMKilled)");
+    else if (strcmp(reason, "Unhealthy") == 0)
+        buf_append_text(&message, "failed its liveness probe");
+    else
+        buf_printf(&message, "exited with code %" PRId64, field_number(record, "exitCode", 0));
+    buf_printf(&message, " at %s", timestamp_format(failure_time(record, "last"), time));
+    finding.label = buf_text(&label);
+    finding.message = buf_text(&message);
+    finding.hint = is_oom ? HINT_REPEATED_OOM : HINT_NONE;
+    finding.other_kind = &model_kind_pod;
+    finding.is_routine = field_true(record, "loops"); /* PodsNotReady has the alert. */
+    scan_add(scan, &finding);
+}
+
+static bool has_ended_run(const struct wire_assignment *assignment)
+{
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].last_reason.size_bytes > 0)
+            return true;
+    return false;
+}
+
+const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assignment *assignment,
+                             struct finding base)
+{
+    char template[17];
+    const json_t *record = crashes_of(scan, assignment);
+    if (record == NULL)
+        return NULL;
+    (void)snprintf(template, sizeof(template), "%016" PRIx64, assignment->template_hash);
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
+        assignment->phase > WIRE_POD_PHASE_RUNNING ||
+        strcmp(field_text(record, "template"), template) != 0)
+        return NULL;
+    const bool is_rapid =
+        !field_true(record, "loops") &&
+        failure_time(record, "until") <= failure_time(record, "last") + RAPID_CRASHES_MS;
+    base.type = is_rapid ? &rapid_crashes : &slow_crashes;
+    if (scan_find(scan, &base) == NULL)
+        add_crashes(scan, record, base);
+    const struct problem *problem = scan_find(scan, &base);
+    return problem != NULL && is_rapid && has_ended_run(assignment) ? problem->key : NULL;
+}
+
+/* ---- Schedules */
+
+/* Returns NULL if the object with this key is of no such kind, or its record may be outdated. */
+static const struct scheduled_kind *scheduled_kind_of(struct problem_scan *scan, const char *key)
+{
+    const struct model_kind_info *kind = model_key_kind(key);
+    for (size_t i = 0; i < sizeof(scheduled_kinds) / sizeof(scheduled_kinds[0]); i++)
+        if (scheduled_kinds[i].kind == kind && scan->has_run_outcomes)
+            return &scheduled_kinds[i];
+    return NULL;
+}
+
+void schedule_find(struct problem_scan *scan, struct finding *finding)
+{
+    const struct core *core = scan->api->host.core;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct core_object object;
+    if (!finding->kind->runs_to_completion ||
+        !lookup_object(core, finding->kind, finding->namespace_name, finding->name, &object))
+        return;
+    for (int depth = 0; depth < SCHEDULE_DEPTH_MAX; depth++) {
+        if (model_owners_of(object.body, owners) == 0 ||
+            !core_object(core, owners[0].key, &object) ||
+            memcmp(object.uid, owners[0].uid, sizeof(object.uid)) != 0)
+            return;
+        const struct scheduled_kind *scheduled = scheduled_kind_of(scan, object.key);
+        json_auto_t *record = scheduled != NULL ? failures_of(scan, object.key, object.uid) : NULL;
+        if (record != NULL) {
+            finding->schedule.reason = scheduled->type.reason;
+            finding->schedule.kind = scheduled->kind;
+            (void)snprintf(finding->schedule.name, sizeof(finding->schedule.name), "%s",
+                           strrchr(object.key, '/') + 1);
+            return;
+        }
+    }
+}
+
+void diagnose_schedule(struct problem_scan *scan, const struct core_object *object,
+                       struct finding base)
+{
+    buf_auto_t label = BUF_INIT, message = BUF_INIT;
+    char time[TIMESTAMP_TEXT_BYTES_MAX], retry[32];
+    const struct scheduled_kind *scheduled = scheduled_kind_of(scan, object->key);
+    json_auto_t *record = scheduled != NULL ? failures_of(scan, object->key, object->uid) : NULL;
+    const wall_ms_t succeeded_wall_ms = failure_time(record, "succeeded");
+    const wall_ms_t failed_wall_ms = failure_time(record, "failed");
+    const wall_ms_t overdue_wall_ms = failure_time(record, "overdue");
+    const bool is_overdue = overdue_wall_ms != 0 && scan_now_wall_ms(scan) >= overdue_wall_ms;
+    if (failed_wall_ms <= succeeded_wall_ms && !is_overdue)
+        return;
+    /* A suspension acknowledges the earlier failures, but not those of later manual runs. */
+    json_auto_t *json = model_body_parse(object->body);
+    if (field_at(json, "spec.schedule") == NULL ||
+        (field_true(json, "spec.suspend") && failed_wall_ms <= object->version.hlc >> 16))
+        return;
+    if (failed_wall_ms > succeeded_wall_ms) {
+        buf_printf(&message, "run %s failed at %s", field_text(record, "failedRun"),
+                   timestamp_format(failed_wall_ms, time));
+    } else {
+        buf_printf(&message, "the run that was due at %s has not finished or not started",
+                   timestamp_format(failure_time(record, "due"), time));
+        base.hint = scheduled->overdue_hint;
+    }
+    if (succeeded_wall_ms != 0)
+        buf_printf(&message, "; the last success was at %s",
+                   timestamp_format(succeeded_wall_ms, time));
+    buf_printf(&label, "%s/%s", base.kind->singular, base.name);
+    (void)snprintf(retry, sizeof(retry), "retry-%" PRIu64, failed_wall_ms);
+    base.type = &scheduled->type;
+    base.label = buf_text(&label);
+    base.message = buf_text(&message);
+    base.other = retry;
+    base.other_kind = &model_kind_pod; /* The problems of its pods are merged into this one. */
+    if (!is_overdue && scan_is_near_outage(scan, failed_wall_ms))
+        base.down_node = scan_outage_after(scan, object);
+    scan_add(scan, &base);
+}

@@ -1,0 +1,124 @@
+#include "batch/run_outcomes.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/minmax.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/failure_record.h"
+#include "model/object/owner.h"
+
+#define OUTCOME_MINUTE_MS 60000
+/* How far the next scheduled time is searched. */
+#define PERIOD_MINUTES_MAX (400 * 24 * 60)
+/* The time that a run gets to start, in addition to its expected duration. */
+#define OVERDUE_GRACE_MS 60000
+/* A Job waits at most this long for its CronJob, whose coordinator may run 0.2.0. */
+#define OUTCOME_WAIT_MS_MAX 10000
+
+static json_t *outcomes_record(const struct store *store, const char *key)
+{
+    const struct store_object *object = store_object(store, key);
+    return object != NULL ? model_body_parse(object->body) : NULL;
+}
+
+/* Ignores a time that a wrong clock has left, because no run could ever follow it. */
+static wall_ms_t past_time_in(const json_t *record, const char *name, wall_ms_t now_wall_ms)
+{
+    const wall_ms_t wall_ms = (wall_ms_t)field_number(record, name, 0);
+    return hlc_is_future(wall_ms, now_wall_ms) ? 0 : wall_ms;
+}
+
+void run_outcomes_read(const struct object_view *view, struct run_outcomes *ret_outcomes)
+{
+    const wall_ms_t now_wall_ms = view->now.wall_ms;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *record =
+        outcomes_record(view->store, model_failure_key(view->object->key, view->object->uid, key));
+    *ret_outcomes =
+        (struct run_outcomes){.now_wall_ms = now_wall_ms,
+                              .edited_wall_ms = view->object->version.hlc >> 16,
+                              .succeeded_wall_ms = past_time_in(record, "succeeded", now_wall_ms),
+                              .failed_wall_ms = past_time_in(record, "failed", now_wall_ms),
+                              .due_wall_ms = past_time_in(record, "due", now_wall_ms),
+                              .duration_ms = (uint64_t)field_number(record, "duration", 0)};
+    memcpy(ret_outcomes->key, key, sizeof(key));
+    (void)snprintf(ret_outcomes->failed_run, sizeof(ret_outcomes->failed_run), "%s",
+                   field_text(record, "failedRun"));
+}
+
+void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object *run,
+                       bool has_succeeded, wall_ms_t ended_wall_ms)
+{
+    wall_ms_t *latest = has_succeeded ? &outcomes->succeeded_wall_ms : &outcomes->failed_wall_ms;
+    if (ended_wall_ms <= *latest || hlc_is_future(ended_wall_ms, outcomes->now_wall_ms))
+        return;
+    *latest = ended_wall_ms;
+    if (has_succeeded)
+        outcomes->duration_ms = ended_wall_ms - min_u64(run->created_wall_ms, ended_wall_ms);
+    else
+        (void)snprintf(outcomes->failed_run, sizeof(outcomes->failed_run), "%s",
+                       strrchr(run->key, '/') + 1);
+}
+
+/* Returns the first scheduled time that no success has followed, or 0. The times before an edit do
+ * not count, because the schedule may have been suspended or different. One that is already
+ * recorded stays, so that frequent deployments cannot hide it. */
+static wall_ms_t find_due(const struct run_outcomes *outcomes,
+                          const struct model_schedule *schedule)
+{
+    const wall_ms_t after_wall_ms = max_u64(outcomes->succeeded_wall_ms, outcomes->edited_wall_ms);
+    if (outcomes->due_wall_ms > outcomes->succeeded_wall_ms)
+        return outcomes->due_wall_ms;
+    return model_schedule_last(schedule, after_wall_ms / OUTCOME_MINUTE_MS,
+                               outcomes->now_wall_ms / OUTCOME_MINUTE_MS) *
+           OUTCOME_MINUTE_MS;
+}
+
+/* A run gets until the next scheduled time. It gets longer if the last success or its deadline show
+ * that it needs to. */
+static wall_ms_t find_overdue(const struct run_outcomes *outcomes, wall_ms_t due_wall_ms,
+                              const struct model_schedule *schedule, const json_t *spec)
+{
+    const uint64_t due_minute = due_wall_ms / OUTCOME_MINUTE_MS;
+    const uint64_t until_minute = due_minute + PERIOD_MINUTES_MAX;
+    const uint64_t next_minute = model_schedule_first(schedule, due_minute, until_minute);
+    const uint64_t deadline_s = min_u64(
+        (uint64_t)field_number(spec, "jobTemplate.spec.activeDeadlineSeconds", 0), UINT32_MAX);
+    return max_u64((next_minute != 0 ? next_minute : until_minute) * OUTCOME_MINUTE_MS,
+                   due_wall_ms + max_u64(2 * outcomes->duration_ms, deadline_s * 1000)) +
+           OVERDUE_GRACE_MS;
+}
+
+void run_outcomes_write(const struct run_outcomes *outcomes, const struct object_writer *writer,
+                        const struct model_schedule *schedule, const json_t *spec)
+{
+    const wall_ms_t due_wall_ms = field_true(spec, "suspend") ? 0 : find_due(outcomes, schedule);
+    const wall_ms_t overdue_wall_ms =
+        due_wall_ms != 0 ? find_overdue(outcomes, due_wall_ms, schedule, spec) : 0;
+    if (due_wall_ms == 0 && outcomes->due_wall_ms == 0 && outcomes->succeeded_wall_ms == 0 &&
+        outcomes->failed_wall_ms == 0)
+        return;
+    json_t *fields = json_pack(
+        "{s:I, s:I, s:I, s:s, s:I, s:I}", "succeeded", (json_int_t)outcomes->succeeded_wall_ms,
+        "duration", (json_int_t)outcomes->duration_ms, "failed",
+        (json_int_t)outcomes->failed_wall_ms, "failedRun", outcomes->failed_run, "due",
+        (json_int_t)due_wall_ms, "overdue", (json_int_t)overdue_wall_ms);
+    object_write(writer, model_failure_document(outcomes->key, fields), false);
+}
+
+bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (view->now.wall_ms >= ended_wall_ms + OUTCOME_WAIT_MS_MAX ||
+        model_owners_of(view->object->body, owners) == 0)
+        return false;
+    const struct model_kind_info *kind = model_key_kind(owners[0].key);
+    json_auto_t *record =
+        outcomes_record(view->store, model_failure_key(owners[0].key, owners[0].uid, key));
+    return kind != NULL && kind->has_indirect_pods &&
+           (wall_ms_t)field_number(record, "succeeded", 0) < ended_wall_ms &&
+           (wall_ms_t)field_number(record, "failed", 0) < ended_wall_ms;
+}

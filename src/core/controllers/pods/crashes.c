@@ -1,0 +1,132 @@
+#include "pods/crashes.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/minmax.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/failure_record.h"
+#include "writes/writer.h"
+
+/* A container that exits sooner has failed to start, for example because its database is not up
+ * yet. That problem ends as soon as the pod is Ready. */
+#define STARTED_RUN_MS 10000
+/* After a run of this length, the problem PodsNotReady has forgotten the previous crash. */
+#define LONG_RUN_MS 60000
+/* A series becomes a problem with this many crashes, or this many OOM kills. */
+#define CRASHES_REPEATED   3
+#define OOM_KILLS_REPEATED 2
+/* The problem ends after twice the time between its crashes, and at least this long. */
+#define CRASH_QUIET_MS_MIN 600000
+/* Crashes that are closer together count as one. The second value applies once the series is a
+ * problem, and limits the writes for a workload of any size. */
+#define CRASH_SPACING_MS          5000
+#define REPORTED_CRASH_SPACING_MS 60000
+
+static const struct wire_container_status *container_named(const struct wire_assignment *assignment,
+                                                           struct bytes name)
+{
+    for (size_t i = 0; assignment != NULL && i < assignment->containers_count; i++)
+        if (bytes_equal(assignment->containers[i].name, name))
+            return &assignment->containers[i];
+    return NULL;
+}
+
+/* Returns why the previous run failed, or NULL if it did not. A container may handle the signal
+ * that follows a failed probe, and exit with 0. */
+static const char *crash_reason(const struct wire_container_status *container)
+{
+    if (bytes_equal_string(container->last_reason, "OOMKilled"))
+        return "OOMKilled";
+    if (model_failure_is_of_liveness(container->message))
+        return "Unhealthy";
+    return bytes_equal_string(container->last_reason, "Error") ? "Error" : NULL;
+}
+
+json_t *crashes_find(const struct wire_assignment *before, const struct wire_assignment *after)
+{
+    for (size_t i = 0; i < after->containers_count; i++) {
+        const struct wire_container_status *now = &after->containers[i];
+        const struct wire_container_status *then = container_named(before, now->name);
+        if (then == NULL || now->last_reason.size_bytes == 0 ||
+            now->finished_wall_ms <= then->finished_wall_ms)
+            continue;
+        const char *reason = crash_reason(now);
+        const uint64_t run_ms = then->state == WIRE_CONTAINER_STATE_RUNNING &&
+                                        now->finished_wall_ms > then->started_wall_ms
+                                    ? now->finished_wall_ms - then->started_wall_ms
+                                    : 0;
+        if (reason != NULL && (run_ms >= STARTED_RUN_MS || strcmp(reason, "OOMKilled") == 0))
+            return json_pack(
+                "{s:s%, s:s%, s:s, s:I, s:o, s:b}", "pod", after->pod_name.data,
+                after->pod_name.size_bytes, "container", now->name.data, now->name.size_bytes,
+                "reason", reason, "exitCode", (json_int_t)now->last_exit_code, "template",
+                json_sprintf("%016" PRIx64, after->template_hash), "isLong", run_ms >= LONG_RUN_MS);
+    }
+    return NULL;
+}
+
+static uint64_t series_value(const json_t *series, const char *name)
+{
+    return (uint64_t)field_number(series, name, 0);
+}
+
+/* Returns the record after a crash. `series` is NULL for the first one. */
+static json_t *extend_series(const json_t *series, json_t *crash, wall_ms_t now_wall_ms)
+{
+    const bool is_oom = strcmp(field_text(crash, "reason"), "OOMKilled") == 0;
+    const uint64_t count = series_value(series, "count") + 1;
+    const uint64_t long_count = series_value(series, "longCount") + field_true(crash, "isLong");
+    const uint64_t oom_count = series_value(series, "oomCount") + is_oom;
+    const uint64_t gap_ms = series != NULL ? now_wall_ms - series_value(series, "last") : 0;
+    const uint64_t longest_ms = max_u64(gap_ms, series_value(series, "longestGap"));
+    const uint64_t second_ms = max_u64(min_u64(gap_ms, series_value(series, "longestGap")),
+                                       series_value(series, "secondGap"));
+    const bool repeats_oom = is_oom && oom_count >= OOM_KILLS_REPEATED;
+    /* Three crashes need two long gaps to be a slow series. Otherwise one crash yesterday would
+     * prolong a brief problem today for days. */
+    const uint64_t quiet_ms =
+        min_u64(max_u64(2 * (repeats_oom ? longest_ms : second_ms), CRASH_QUIET_MS_MIN),
+                MODEL_CRASH_MEMORY_MS);
+    wall_ms_t until_wall_ms = repeats_oom || count >= CRASHES_REPEATED ? now_wall_ms + quiet_ms : 0;
+    const bool continues = series_value(series, "until") > now_wall_ms &&
+                           json_equal(field_at(series, "template"), field_at(crash, "template"));
+    if (continues)
+        until_wall_ms = max_u64(until_wall_ms, series_value(series, "until"));
+    json_t *record =
+        json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b}", "count", (json_int_t)count,
+                  "longCount", (json_int_t)long_count, "oomCount", (json_int_t)oom_count,
+                  "longestGap", (json_int_t)longest_ms, "secondGap", (json_int_t)second_ms, "last",
+                  (json_int_t)now_wall_ms, "until", (json_int_t)until_wall_ms, "loops",
+                  !repeats_oom && long_count < CRASHES_REPEATED &&
+                      (!continues || field_true(series, "loops")));
+    (void)json_object_update(record, crash);
+    (void)json_object_del(record, "isLong");
+    return record;
+}
+
+void crashes_record(const struct reconcile_context *ctx, const struct control_workload *workload,
+                    json_t *crash)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const wall_ms_t now_wall_ms = ctx->view->now.wall_ms;
+    const struct store_object *owner = store_object_by_uid(ctx->view->store, workload->uid);
+    /* A Job counts its own failures. */
+    if (crash == NULL || owner == NULL || workload->controller->runs_to_completion)
+        return;
+    const struct store_object *stored =
+        store_object(ctx->view->store, model_failure_key(owner->key, workload->uid, key));
+    json_auto_t *series = stored != NULL ? model_body_parse(stored->body) : NULL;
+    const wall_ms_t last_wall_ms = series_value(series, "last");
+    const bool is_reported = series_value(series, "until") > now_wall_ms &&
+                             json_equal(field_at(series, "template"), field_at(crash, "template"));
+    const bool is_new = now_wall_ms > last_wall_ms + MODEL_CRASH_MEMORY_MS ||
+                        hlc_is_future(last_wall_ms, now_wall_ms);
+    if (is_new ||
+        now_wall_ms >= last_wall_ms + (is_reported ? REPORTED_CRASH_SPACING_MS : CRASH_SPACING_MS))
+        object_create_owned(
+            ctx, owner,
+            model_failure_document(key, extend_series(is_new ? NULL : series, crash, now_wall_ms)));
+}
