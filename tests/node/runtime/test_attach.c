@@ -122,6 +122,21 @@ START_TEST(a_terminal_outlives_its_clients)
 }
 END_TEST
 
+START_TEST(stdin_once_keeps_all_output_for_the_first_client)
+{
+    struct rig rig;
+    struct talk talk;
+    begin_pod(&rig, "for i in $(seq 400); do printf '%0999d\\n' $i; done; echo end; read word",
+              false, true);
+    rig_wait_log(&rig, 1, "00032\n");
+    attach(&talk, &rig);
+    hear(&talk, "end\n");
+    ck_assert_uint_eq(talk.out.size_bytes, 400 * 1000 + 4);
+    leave(&talk);
+    rig_fini(&rig);
+}
+END_TEST
+
 START_TEST(stdin_once_closes_with_the_first_client)
 {
     struct rig rig;
@@ -260,6 +275,7 @@ static Suite *suite(void)
     TCase *tcase = tcase_create("attach");
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, a_terminal_outlives_its_clients);
+    tcase_add_test(tcase, stdin_once_keeps_all_output_for_the_first_client);
     tcase_add_test(tcase, stdin_once_closes_with_the_first_client);
     tcase_add_test(tcase, stdin_once_closes_when_the_first_client_dies);
     tcase_add_test(tcase, a_slow_client_loses_no_output);

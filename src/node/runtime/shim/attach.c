@@ -153,11 +153,42 @@ static void stderr_writable(struct shim *shim, struct watch *watch)
     on_writable(shim, ATTACHMENT_OWNER(watch, LOG_STDERR), LOG_STDERR);
 }
 
-static void keep_early(struct buf *early, const char *data, size_t size_bytes)
+/* A container with stdinOnce expects a client, which may be saving its output. It therefore waits
+ * for that client, once, before any is dropped. */
+static void keep_early(struct shim *shim, struct instance *instance, struct buf *early,
+                       const char *data, size_t size_bytes)
 {
     buf_append(early, data, size_bytes);
-    if (early->size_bytes > 2 * EARLY_BYTES_MAX)
+    if (early->size_bytes <= 2 * EARLY_BYTES_MAX)
+        return;
+    if (instance->input_once && instance->early_until_ms == 0) {
+        instance->early_until_ms = shim_boot_ms() + STALL_TIMEOUT_MS;
+        instance->is_blocked = true;
+        instance_update_reading(shim, instance);
+        shim->early_ms = 0;
+    }
+    if (!instance->is_blocked)
         buf_consume(early, early->size_bytes - EARLY_BYTES_MAX);
+}
+
+/* Resumes the containers that have waited in vain. Returns when the next one will have. */
+static uint64_t expire_early(struct shim *shim, uint64_t now_ms)
+{
+    struct pod *pod;
+    struct instance *instance;
+    if (now_ms < shim->early_ms)
+        return shim->early_ms;
+    shim->early_ms = UINT64_MAX;
+    RB_FOREACH (pod, shim_pods, &shim->pods)
+        LIST_FOREACH (instance, &pod->instances, in_pod) {
+            if (!instance->keeps_early || !instance->is_blocked)
+                continue;
+            if (instance->early_until_ms <= now_ms)
+                update_backpressure(shim, instance);
+            else if (instance->early_until_ms < shim->early_ms)
+                shim->early_ms = instance->early_until_ms;
+        }
+    return shim->early_ms;
 }
 
 void attach_pass(struct shim *shim, struct instance *instance, enum log_stream stream,
@@ -165,7 +196,7 @@ void attach_pass(struct shim *shim, struct instance *instance, enum log_stream s
 {
     struct attachment *attachment = LIST_FIRST(&shim->attachments);
     if (instance->keeps_early)
-        keep_early(&instance->early[stream], data, size_bytes);
+        keep_early(shim, instance, &instance->early[stream], data, size_bytes);
     while (attachment != NULL) {
         struct attachment *next = LIST_NEXT(attachment, in_shim);
         if (attachment->instance == instance && attachment->output[stream].fd >= 0) {
@@ -196,7 +227,7 @@ void attach_leave(struct shim *shim, struct instance *instance)
 
 uint64_t attach_expire(struct shim *shim, uint64_t now_ms)
 {
-    uint64_t next_ms = UINT64_MAX;
+    uint64_t next_ms = expire_early(shim, now_ms);
     struct attachment *attachment = LIST_FIRST(&shim->attachments);
     while (attachment != NULL) {
         struct attachment *next = LIST_NEXT(attachment, in_shim);

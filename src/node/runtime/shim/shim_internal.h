@@ -77,9 +77,10 @@ struct instance {
     struct watch channel; /* Receives the stdin or terminal descriptors. */
     int input_fd;         /* The container's stdin or terminal; -1 if none. */
     bool takes_input, input_once, has_terminal;
-    bool is_blocked;     /* An attached client has unread output. */
-    bool keeps_early;    /* No client has attached yet, so output is kept in `early`. */
-    struct buf early[2]; /* Latest output from before any client attached, per stream. */
+    bool is_blocked;         /* An attached client, or the expected first one, has unread output. */
+    bool keeps_early;        /* No client has attached yet, so output is kept in `early`. */
+    struct buf early[2];     /* Latest output from before any client attached, per stream. */
+    uint64_t early_until_ms; /* How long a full `early` blocks the container; 0 until it is full. */
     /* Log rate limiting (shim/log_throttle.c). Output is not read while the instance is throttled.
      */
     LIST_ENTRY(instance) in_throttled;
@@ -175,6 +176,7 @@ struct shim {
     struct shim_pods pods;
     unsigned pods_count;
     struct shim_processes processes;
+    uint64_t early_ms; /* No blocked instance's `early_until_ms` is earlier than this. */
     uint64_t limit_ms; /* No pod's kill deadline is earlier than this. */
     uint64_t thaw_ms;  /* No pod's thaw deadline is earlier than this. */
     struct exec_list execs;
