@@ -1,28 +1,20 @@
 #!/bin/sh
-# A CI script that builds, pushes and deploys an image. If the new pods do not become ready, it prints the reason and fails,
-# and the previous version keeps running.
+# A CI script that deploys the Compose project in the current directory. The cluster builds the images, so the runner needs
+# only shoal. If the new version does not become ready, the script prints the reason, restores the previous one, and fails.
 #
-#   KUBECONFIG=ci.conf deploy.sh deployment.yaml registry.example/shop/web:$COMMIT
+#   KUBECONFIG=ci.conf deploy.sh PROJECT [SERVICE COMMAND...]
+#   KUBECONFIG=ci.conf deploy.sh shop web ./manage.py migrate
 #
-# An administrator creates ci.conf with only the permissions that the script needs:
+# An administrator creates ci.conf, which is limited to one namespace and selects it:
+#   shoal create namespace shop
 #   shoal access create ci --role edit --namespace shop --ttl 2160h
 #   shoal kubeconfig --access ci >ci.conf
-#
-# The manifest must contain the placeholder `image: IMAGE`. The script requires kubectl and docker, or podman with DOCKER=podman.
-# Set DOCKER=true to skip the build and deploy an existing image.
 set -eu
-manifest=$1 image=$2
-docker=${DOCKER:-docker}
 
-"$docker" build -t "$image" .
-"$docker" push "$image"
+# The default name is that of the directory, which differs between runners.
+export COMPOSE_PROJECT_NAME="$1"
+shift
 
-workloads=$(sed "s|image: IMAGE\$|image: $image|" "$manifest" | kubectl apply -o name -f - | grep -E '^(deployment|statefulset|daemonset)' || true)
-for workload in $workloads; do
-    kubectl rollout status "$workload" --timeout "${TIMEOUT:-5m}" && continue
-    echo "the rollout of $image to $workload failed:" >&2
-    kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.name}{range .status.containerStatuses[*]}{"\t"}{.state.waiting.reason}{" "}{.state.waiting.message}{end}{"\n"}{end}' |
-        grep -E '	.*[A-Z]' >&2 || true
-    kubectl rollout undo "$workload" >&2
-    exit 1
-done
+# The command runs in the service's new image, while the previous version still serves. If it fails, that stays so.
+[ $# -eq 0 ] || shoal run --pull always --service "$@" </dev/null
+shoal up --pull always --timeout "${TIMEOUT:-10m}"

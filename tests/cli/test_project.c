@@ -12,7 +12,7 @@
         .status = 200, .body = "{\"items\":[]}"                                                    \
     }
 /* The lists of all kinds before ConfigMaps. */
-#define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
+#define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 /* The lists of pods and of the workloads that may mount a PVC. */
 #define NO_USERS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 
@@ -88,7 +88,7 @@ START_TEST(down_leaves_the_project_of_another_directory_alone)
     const bool lists_users =
         !origins[_i].is_refused && strcmp(origins[_i].option, "--volumes") == 0;
     struct fake_run run = fake_run_list(
-        script, lists_users ? 14 : 9,
+        script, lists_users ? 15 : 10,
         (const char *const[]){"down", "-f", file, "--dry-run", origins[_i].option, NULL});
     ck_assert_int_eq(run.code, origins[_i].is_refused);
     EXPECT_HAS(origins[_i].is_refused ? run.err : run.out,
@@ -190,6 +190,86 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
 }
 END_TEST
 
+#define PULLED                                                                                     \
+    {                                                                                              \
+        .status = 200, .body = "{\"node\":\"m1\",\"digest\":\"sha256:2\"}\n"                       \
+    }
+#define POD_WITH(digest)                                                                           \
+    {                                                                                              \
+        .status = 200,                                                                             \
+        .body = "{\"items\":[{\"metadata\":{\"ownerReferences\":[{\"uid\":\"1\",\"controller\":"   \
+                "true}]},\"status\":{\"containerStatuses\":[{\"imageID\":\"db@" digest "\"}]}}]}"  \
+    }
+
+/* The image whose VOLUMEs are read next shows what the workload has got. */
+static const struct {
+    const char *pull, *live_image, *chosen;
+    size_t exchanges_count;
+    struct fake_exchange exchanges[2];
+} pulls[] = {
+    {"always", "db:1", "db%3A1%40sha256%3A2", 2, {PULLED, POD_WITH("sha256:1")}},
+    {"always", "db:1", "db%3A1", 2, {PULLED, POD_WITH("sha256:2")}},
+    {"always", "db:1@sha256:1", "db%3A1%40sha256%3A2", 2, {PULLED, NOTHING}},
+    {"always", "db:1", "db%3A1", 1, {{.status = 200, .body = "{\"node\":\"old\"}\n"}}},
+    {"missing", "db:1@sha256:1", "db%3A1%40sha256%3A1", 0, {{.status = 0}}},
+    {"missing", "db:10@sha256:1", "db%3A1", 0, {{.status = 0}}},
+};
+
+START_TEST(up_pins_an_image_that_has_changed_and_keeps_the_pin)
+{
+    char live[512], request[256];
+    (void)snprintf(live, sizeof(live),
+                   "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
+                   "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"image\":\"%s\"}]}}}}",
+                   pulls[_i].live_image);
+    (void)snprintf(request, sizeof(request),
+                   "GET /apis/shoal.dev/v1/namespaces/default/imageblobs/manifest?of=%s",
+                   pulls[_i].chosen);
+    struct fake_exchange script[9] = {
+        ACCEPTED, {.status = 200, .body = live}, {.status = 200, .body = "{}"}};
+    const struct fake_exchange rest[] = {IMAGE(""), {.status = 403}};
+    const size_t count = 4 + pulls[_i].exchanges_count;
+    memcpy(script + 4, pulls[_i].exchanges, sizeof(pulls[_i].exchanges));
+    memcpy(script + count, rest, sizeof(rest));
+    script[count].request = request;
+    const char *file = fake_file("compose.yaml", "{name: shop, services: {db: {image: 'db:1'}}}");
+    struct fake_run run = fake_run_list(
+        script, count + 3, (const char *const[]){"up", "-f", file, "--pull", pulls[_i].pull, NULL});
+    ck_assert_int_eq(run.code, 1);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
+{
+    static const struct fake_exchange script[] = {
+        ACCEPTED,
+        ACCEPTED,
+        IMAGE(""),
+        NO_WORKLOADS,
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        {.request = "POST " CORE "pods",
+         .contains = "\"readinessGates\"",
+         .status = 201,
+         .body = "{" METADATA "\"tool-run-x\"}}"},
+    };
+    const char *file =
+        fake_file("compose.yaml", "{name: shop, services: {tool: {image: t, profiles: [p]}}}");
+    struct fake_run run = FAKE_RUN(script, "run", "-d", "-f", file, "--service", "tool", "true");
+    ck_assert_str_eq(run.out, "tool-run-x\n");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("run", "-f", project_file(), "--service", "other");
+    ck_assert_int_eq(run.code, 125);
+    EXPECT_HAS(run.err, "has no active service other");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("run", "--no-deps", "tool");
+    EXPECT_HAS(run.err, "--no-deps requires --service");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(up_rejects_an_unknown_service)
 {
     struct fake_run run = FAKE_RUN_ALONE("up", "-f", project_file(), "web");
@@ -223,6 +303,7 @@ START_TEST(a_repeated_down_keeps_policies_while_pods_terminate)
     "{\"items\":[{" METADATA "\"p\",\"deletionTimestamp\":\"T\",\"labels\":{"                      \
     "\"shoal.dev/compose-project\":\"" project "\"}}}]}"
     static const struct fake_exchange script[] = {
+        NOTHING,
         NOTHING,
         NOTHING,
         NOTHING,
@@ -386,7 +467,6 @@ START_TEST(collection_spares_what_a_concurrent_up_has_reserved)
         {.status = 200, .body = tenant_revisions},
         NO_WORKLOADS,
         NOTHING,
-        NOTHING,
         {.request = "DELETE " CORE "secrets/late?asEditorOf=default",
          .contains = "\"resourceVersion\":\"55\"",
          .status = 409,
@@ -411,6 +491,9 @@ int main(void)
     tcase_add_test(tests, up_needs_an_agent_that_copies_files);
     tcase_add_loop_test(tests, up_keeps_a_service_with_its_host_directory, 0,
                         sizeof(hosts) / sizeof(hosts[0]));
+    tcase_add_loop_test(tests, up_pins_an_image_that_has_changed_and_keeps_the_pin, 0,
+                        sizeof(pulls) / sizeof(pulls[0]));
+    tcase_add_test(tests, run_creates_only_a_pod_that_gets_no_traffic);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
     tcase_add_test(tests, a_repeated_down_keeps_policies_while_pods_terminate);

@@ -2,6 +2,7 @@
 #include "agent_internal.h"
 #include "api/host/images.h"
 #include "base/memory.h"
+#include "image/shared_digest.h"
 #include "image_scope.h"
 #include "images_internal.h"
 #include "namespace_images.h"
@@ -11,6 +12,8 @@
 #define CHECK_MS 200
 
 struct waiting {
+    struct agent *agent;
+    struct image_reference reference;
     struct pull *pull;
     uv_timer_t timer;
     void (*on_progress)(void *user, const struct api_pull *state);
@@ -29,7 +32,10 @@ static void on_check(uv_timer_t *timer)
 {
     struct waiting *waiting = timer->data;
     struct api_pull state;
+    struct image_known known;
     pulls_get_state(waiting->pull, &state);
+    if (state.ended && image_store_has(waiting->agent->image_store, &waiting->reference, &known))
+        state.digest = image_shared_digest(&known);
     /* Calls `pull_client_leave` once the pull has finished. */
     waiting->on_progress(waiting->user, &state);
 }
@@ -56,6 +62,8 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
     pull_secrets_list_default(agent, namespace_name, &secrets);
     request.secrets = buf_text(&secrets);
     waiting->pull = pulls_hold(agent, namespace_name != NULL ? namespace_name : "", &request);
+    waiting->agent = agent;
+    waiting->reference = reference;
     waiting->on_progress = on_progress;
     waiting->user = user;
     loop_timer_init(agent, &waiting->timer, waiting);

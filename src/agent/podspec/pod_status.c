@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/utf8.h"
+#include "image/shared_digest.h"
 #include "podspec/pod_table.h"
 
 static void container_status(const struct runtime_container_status *from,
@@ -123,8 +124,7 @@ static void explain(const struct runtime_container_status *from, char *message, 
     (void)snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
 }
 
-/* Gets the manifest digest of the pinned image. Registries and peers identify the image by this
- * digest, regardless of architecture. */
+/* Gets the digest of the pinned image. */
 static bool find_manifest(const struct agent *agent, const char *pin,
                           char ret_digest[static IMAGE_DIGEST_BYTES_MAX])
 {
@@ -133,10 +133,7 @@ static bool find_manifest(const struct agent *agent, const char *pin,
     if (!image_store_pinned(agent->image_store, pin, reference.digest) ||
         !image_store_has(agent->image_store, &reference, &known))
         return false;
-    /* A manually loaded image has one architecture and is identified by its manifest
-     * (images/loaded_images.h). */
-    bool any = known.is_pulled && known.index_digest[0] != '\0';
-    memcpy(ret_digest, any ? known.index_digest : known.manifest_digest, IMAGE_DIGEST_BYTES_MAX);
+    memcpy(ret_digest, image_shared_digest(&known), IMAGE_DIGEST_BYTES_MAX);
     return true;
 }
 

@@ -186,7 +186,7 @@ void images_remove_unused(struct api_request *request)
     remove_images(request, true);
 }
 
-/* ---- Pull. The response is JSON lines, and the last line has "node" or "error". */
+/* ---- Pull. The response is JSON lines, and the last line has "node" and "digest", or "error". */
 
 struct pulling {
     struct api_request *request;
@@ -212,7 +212,8 @@ static void on_pulling(void *user, const struct api_pull *state)
     if (state->error != NULL)
         respond_line(request, json_pack("{s:s}", "error", state->error->message));
     else
-        respond_line(request, json_pack("{s:s}", "node", request->api->host.node_name));
+        respond_line(request, json_pack("{s:s, s:s*}", "node", request->api->host.node_name,
+                                        "digest", state->digest));
     respond_end(request);
 }
 

@@ -100,6 +100,16 @@ bool compose_project_has_workload(const struct compose_project *project, const c
            has_service_named(project->source->inactive_services, name);
 }
 
+const json_t *compose_project_profiles_of(const struct compose_project *project, const char *name)
+{
+    return json_object_get(json_object_get(project->source->inactive_services, name), "profiles");
+}
+
+json_t *compose_project_split_command(struct compose_project *project, const char *text)
+{
+    return expand_command(project->source, text, MODEL_PATH_KEY(MODEL_PATH_ROOT, "entrypoint"));
+}
+
 int compose_project_convert(struct compose_project *project)
 {
     convert_project(project, NULL);
@@ -144,8 +154,7 @@ void compose_service_set_image(struct compose_service *service, const char *refe
     const struct compose_project *project = service->project;
     for (size_t i = 0; i < project->services_count; i++) {
         const struct compose_service *other = &project->services[i];
-        json_t *containers = field_at(other->workload, "spec.template.spec.containers");
         if (compose_service_runs_image_of(other, service))
-            put(json_array_get(containers, 0), "image", json_string(reference));
+            put(container_in(other->workload), "image", json_string(reference));
     }
 }

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "compose/groups.h"
 #include "model/kind.h"
 #include "source.h"
 
@@ -118,7 +119,7 @@ static bool restore_object(struct compose_project *project, json_t *entry, json_
         json_object_size(services) == SNAPSHOT_SERVICES_MAX)
         return false;
     push(project->objects, json_incref(object));
-    if (!model_kind_is_workload(kind))
+    if (!compose_is_workload(kind))
         return true;
     const char *name = field_text(entry, "service");
     bool is_valid = !has_key(services, name) && name[strspn(name, SERVICE_NAME_CHARS)] == '\0';

@@ -15,7 +15,7 @@ struct pull {
     struct cli *cli;
     const char *image;
     struct buf line;
-    char node[256];
+    char node[256], digest[160];
     struct error error; /* The error reported by the agent. */
 };
 
@@ -28,6 +28,7 @@ static void take_line(struct pull *pull)
     int64_t total_bytes = field_number(state, "totalBytes", 0);
     int64_t done_bytes = field_number(state, "doneBytes", 0);
     (void)snprintf(pull->node, sizeof(pull->node), "%s", field_text(state, "node"));
+    (void)snprintf(pull->digest, sizeof(pull->digest), "%s", field_text(state, "digest"));
     if (failure != NULL)
         (void)error_set(&pull->error, ERROR_UNAVAILABLE, "%s", failure);
     else if (total_bytes > 0)
@@ -51,8 +52,8 @@ static bool on_state(void *context, struct bytes data)
     return true;
 }
 
-int images_pull_one(const struct images_scope *scope, const char *image, struct buf *node,
-                    struct error *error)
+static int request_pull(const struct images_scope *scope, const char *image, struct buf *node,
+                        struct buf *digest, struct error *error)
 {
     struct pull pull = {.cli = scope->cli, .image = image};
     buf_auto_t path = BUF_INIT;
@@ -72,8 +73,28 @@ int images_pull_one(const struct images_scope *scope, const char *image, struct 
                      : error_set(error, ERROR_UNAVAILABLE, "the agent closed the connection");
     }
     buf_append_text(node, pull.node);
+    buf_append_text(digest, pull.digest);
     buf_fini(&pull.line);
     return result < 0 ? error_prefix(error, "%s", image) : 0;
+}
+
+int images_pull_one(const struct images_scope *scope, const char *image, struct buf *node,
+                    struct error *error)
+{
+    buf_auto_t digest = BUF_INIT;
+    return request_pull(scope, image, node, &digest, error);
+}
+
+int images_pull_digest(const struct images_scope *scope, const char *image, struct buf *digest,
+                       struct error *error)
+{
+    buf_auto_t node = BUF_INIT;
+    if (request_pull(scope, image, &node, digest, error) < 0)
+        return -1;
+    return digest->size_bytes > 0
+               ? 0
+               : error_set(error, ERROR_UNSUPPORTED, "node %s reports no digest; upgrade its agent",
+                           buf_text(&node));
 }
 
 static int pull_image(const struct images_scope *scope, const char *image, struct error *error)

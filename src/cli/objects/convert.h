@@ -1,4 +1,4 @@
-/* The options that select a Compose project, shared by `convert`, `up` and `down`. */
+/* The options that select a Compose project, shared by `convert`, `up`, `run` and `down`. */
 #ifndef SHOAL_CLI_OBJECTS_CONVERT_H
 #define SHOAL_CLI_OBJECTS_CONVERT_H
 
@@ -8,7 +8,8 @@
 
 /* Entries for a command's option table. */
 /* clang-format off */
-#define CONVERT_PROJECT_OPTIONS                                                                    \
+#define CONVERT_PROJECT_OPTIONS CONVERT_PROJECT_OPTIONS_WITH('p')
+#define CONVERT_PROJECT_OPTIONS_WITH(name_letter)                                                  \
     {.name = "filename", .letter = 'f', .value = "FILE", .repeatable = true,                       \
      .help = "Compose file, or - for stdin (default: compose.yaml and its override file)"},        \
     {.name = "env-file", .value = "FILE", .repeatable = true,                                      \
@@ -17,7 +18,7 @@
      .help = "Also include the services in this profile"},                                         \
     {.name = "project-directory", .value = "DIR",                                                  \
      .help = "Base of relative paths (default: the directory of the first file)"},                 \
-    {.name = "project-name", .letter = 'p', .value = "NAME",                                       \
+    {.name = "project-name", .letter = (name_letter), .value = "NAME",                             \
      .help = "Name for labels and images (default: the file's `name` or directory)"}
 /* clang-format on */
 

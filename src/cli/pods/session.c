@@ -262,6 +262,25 @@ int session_run(struct cli *cli, struct client *client, const char *path, bool i
     return run(&session, path, ret_code, error);
 }
 
+int session_attach(struct cli *cli, struct client *client, const char *path, bool input,
+                   bool terminal, struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    struct session session = {.cli = cli,
+                              .client = client,
+                              .in = cli->io.in,
+                              .out = cli->io.out,
+                              .err = cli->io.err,
+                              .failure = &failure,
+                              .input = input,
+                              .terminal = terminal};
+    int code = 0;
+    int result = run(&session, path, &code, error);
+    if (failure.code != ERROR_NONE)
+        *error = failure;
+    return failure.code != ERROR_NONE ? -1 : result;
+}
+
 int session_copy(struct cli *cli, struct client *client, const char *path, FILE *in, FILE *out,
                  int *ret_code, struct error *error)
 {

@@ -16,6 +16,9 @@ void session_path(const char *namespace_name, const char *pod, const char *verb,
  * stdin is not a terminal. */
 int session_run(struct cli *cli, struct client *client, const char *path, bool input, bool terminal,
                 int *ret_code, struct error *error);
+/* Like session_run(), but fails if the node cannot attach, or detaches. */
+int session_attach(struct cli *cli, struct client *client, const char *path, bool input,
+                   bool terminal, struct error *error);
 /* Like session_run(), but uses `in` or `out` instead of the standard streams. The other one is
  * NULL. */
 int session_copy(struct cli *cli, struct client *client, const char *path, FILE *in, FILE *out,

@@ -4,13 +4,14 @@
 
 #include "base/json_foreach.h"
 #include "client/patch.h"
+#include "compose/groups.h"
 #include "output/output.h"
 
 #define ANNOTATION_DIRECTORY "compose.shoal.dev/directory"
 
 static bool is_in_files(const struct project *project, const json_t *object)
 {
-    return model_kind_is_workload(project_kind(object)) &&
+    return compose_is_workload(project_kind(object)) &&
            compose_project_has_workload(project->compose, project_name(object));
 }
 
@@ -19,7 +20,7 @@ static bool is_in_files(const struct project *project, const json_t *object)
 static bool is_foreign(const struct project *project, const json_t *object, bool has_overlap)
 {
     const char *directory = project_annotation(object, ANNOTATION_DIRECTORY);
-    return model_kind_is_workload(project_kind(object)) &&
+    return compose_is_workload(project_kind(object)) &&
            (directory[0] != '\0' ? strcmp(directory, project->compose->directory) != 0
                                  : !has_overlap);
 }
@@ -31,7 +32,9 @@ int origin_check_objects(const struct project *project, const struct cli_argumen
         arguments_accepts(arguments, "volumes") && cli_flag(arguments, "volumes", false);
     buf_auto_t text = BUF_INIT;
     bool has_overlap = false;
-    if (!project->compose->has_directory_name || cli_values_count(arguments, "remove-orphans") > 0)
+    if (!project->compose->has_directory_name ||
+        (arguments_accepts(arguments, "remove-orphans") &&
+         cli_values_count(arguments, "remove-orphans") > 0))
         return 0;
     JSON_ARRAY_FOREACH (object, objects)
         has_overlap = has_overlap || is_in_files(project, object);

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/units/timestamp.h"
@@ -16,9 +17,11 @@
 /* The kinds that a project can have. Objects of other kinds are never deleted, whatever their
  * labels. */
 static const enum model_kind kinds[] = {
-    MODEL_KIND_DEPLOYMENT, MODEL_KIND_DAEMONSET, MODEL_KIND_JOB,
-    MODEL_KIND_INGRESS,    MODEL_KIND_SERVICE,   MODEL_KIND_NETWORKPOLICY,
-    MODEL_KIND_CONFIGMAP,  MODEL_KIND_SECRET,    MODEL_KIND_PERSISTENTVOLUMECLAIM,
+    MODEL_KIND_DEPLOYMENT,    MODEL_KIND_DAEMONSET,
+    MODEL_KIND_JOB,           MODEL_KIND_CRONJOB,
+    MODEL_KIND_INGRESS,       MODEL_KIND_SERVICE,
+    MODEL_KIND_NETWORKPOLICY, MODEL_KIND_CONFIGMAP,
+    MODEL_KIND_SECRET,        MODEL_KIND_PERSISTENTVOLUMECLAIM,
 };
 
 int project_init(struct project *project, struct cli *cli, const struct cli_arguments *arguments)
@@ -27,7 +30,8 @@ int project_init(struct project *project, struct cli *cli, const struct cli_argu
     const char *timeout = cli_value(arguments, "timeout");
     *project = (struct project){.cli = cli,
                                 .namespace_name = resource_namespace(arguments),
-                                .is_dry_run = cli_flag(arguments, "dry-run", false),
+                                .is_dry_run = arguments_accepts(arguments, "dry-run") &&
+                                              cli_flag(arguments, "dry-run", false),
                                 .timeout = timeout != NULL ? timeout : "10m"};
     return duration_parse(project->timeout, &project->timeout_ms, &error) < 0
                ? cli_usage_error(cli, arguments, "--timeout: %s", error.message)
@@ -173,7 +177,7 @@ bool project_is_policy_kind(const struct model_kind_info *kind)
 
 bool project_is_running_kind(const struct model_kind_info *kind)
 {
-    return model_kind_is_workload(kind) || kind->routes_to_pods;
+    return compose_is_workload(kind) || kind->routes_to_pods;
 }
 
 bool project_is_supporting_kind(const struct model_kind_info *kind)
@@ -211,6 +215,16 @@ int project_delete_object(const struct project *project, const json_t *object, s
     return result < 0 && error->code == ERROR_NOT_FOUND ? 0 : result;
 }
 
+/* The pods of a CronJob belong to its Jobs. A one-off pod has the same labels, but no owner. */
+static bool is_pod_of(const struct project *project, const json_t *pod, const json_t *workload)
+{
+    if (!project_kind(workload)->has_indirect_pods)
+        return model_pod_belongs_to(pod, field_text(workload, "metadata.uid"));
+    return field_at(pod, "metadata.ownerReferences") != NULL &&
+           strcmp(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) == 0 &&
+           strcmp(project_label(pod, "app"), project_name(workload)) == 0;
+}
+
 /* Finds a pod of one of the `workloads`. If that is NULL, finds any terminating pod of the project
  * whose node responds. */
 static const json_t *find_pod_of(const struct project *project, const json_t *pods,
@@ -222,7 +236,7 @@ static const json_t *find_pod_of(const struct project *project, const json_t *po
             strcmp(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) == 0)
             return pod;
         JSON_ARRAY_FOREACH (workload, workloads)
-            if (model_pod_belongs_to(pod, field_text(workload, "metadata.uid")))
+            if (is_pod_of(project, pod, workload))
                 return pod;
     }
     return NULL;
@@ -266,7 +280,7 @@ int project_delete(const struct project *project, const json_t *objects,
             result = project_delete_object(project, object, error);
         if (result == 0)
             project_print(project, object, "deleted");
-        if (model_kind_is_workload(project_kind(object)) && !project->is_dry_run)
+        if (compose_is_workload(project_kind(object)) && !project->is_dry_run)
             (void)json_array_append(workloads, object);
     }
     if (result == 0 && json_array_size(workloads) > 0)

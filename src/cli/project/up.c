@@ -11,9 +11,7 @@
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
     CLI_OPTION_NAMESPACE,
-    {.name = "build", .help = "Build images, reusing unchanged steps (default: true)"},
-    {.name = "no-build", .help = "Keep the images that the services run now"},
-    {.name = "quiet-build", .help = "Do not print the progress of builds"},
+    UP_IMAGE_OPTIONS,
     {.name = "no-deps", .help = "Do not include the dependencies of the named services"},
     {.name = "force-recreate", .help = "Replace the pods even if nothing has changed"},
     {.name = "remove-orphans",
@@ -44,9 +42,8 @@ static int select_named(struct up *up, const char *name, struct error *error)
                      up->project.compose->name, name);
 }
 
-static int select_services(struct up *up, struct error *error)
+int up_select(struct up *up, size_t names_count, struct error *error)
 {
-    size_t names_count = cli_operands_count(up->arguments);
     up_add_services(up, names_count > 0 ? UP_SKIPPED : UP_WAITING);
     for (size_t i = 0; i < names_count; i++)
         if (select_named(up, cli_operand(up->arguments, i), error) < 0)
@@ -107,13 +104,32 @@ static json_t *find_orphans(const struct up *up, const json_t *objects)
 
 /* ---- The command */
 
+int up_init(struct up *up, struct cli *cli)
+{
+    const struct cli_arguments *arguments = up->arguments;
+    const char *pull = cli_value(arguments, "pull");
+    if (cli_flag(arguments, "build", false) && cli_flag(arguments, "no-build", false))
+        return cli_usage_error(cli, arguments, "--build and --no-build exclude each other");
+    if (pull != NULL && strcmp(pull, "always") != 0 && strcmp(pull, "missing") != 0)
+        return cli_usage_error(cli, arguments,
+                               "--pull must be always or missing; to keep the nodes from pulling, "
+                               "set `pull_policy: never`");
+    return project_init(&up->project, cli, arguments);
+}
+
+int up_prepare(struct up *up, struct error *error)
+{
+    bool has_failed = up_name_configs(up, error) < 0 || up_validate(up, error) < 0 ||
+                      origin_check(&up->project, up->arguments, error) < 0 ||
+                      up_pull(up, error) < 0 || up_build(up, error) < 0 ||
+                      up_add_image_volumes(up, error) < 0 || up_place(up, error) < 0;
+    return has_failed ? -1 : 0;
+}
+
 static int deploy(struct up *up, struct error *error)
 {
     json_auto_t *objects = NULL, *orphans = NULL;
-    bool has_failed = up_name_configs(up, error) < 0 || up_validate(up, error) < 0 ||
-                      origin_check(&up->project, up->arguments, error) < 0 ||
-                      up_build(up, error) < 0 || up_add_image_volumes(up, error) < 0 ||
-                      up_place(up, error) < 0 || project_list(&up->project, &objects, error) < 0;
+    bool has_failed = up_prepare(up, error) < 0 || project_list(&up->project, &objects, error) < 0;
     if (!has_failed) {
         orphans = find_orphans(up, objects);
         has_failed = up_deploy(up, objects, orphans, "shoal up", error) < 0;
@@ -129,15 +145,13 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
                     .reverts = !cli_flag(arguments, "keep-failed", false),
                     .waits = cli_flag(arguments, "wait", true),
                     .recreates = cli_flag(arguments, "force-recreate", false)};
-    if (cli_flag(arguments, "build", false) && cli_flag(arguments, "no-build", false))
-        return cli_usage_error(cli, arguments, "--build and --no-build exclude each other");
-    int code = project_init(&up.project, cli, arguments);
+    int code = up_init(&up, cli);
     if (code != CLI_OK)
         return code;
     up.project.compose = convert_load_project(cli, arguments);
     if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
         code = CLI_FAILURE;
-    else if (select_services(&up, &error) < 0 ||
+    else if (up_select(&up, cli_operands_count(arguments), &error) < 0 ||
              cli_connect(cli, arguments, &up.project.client, &error) < 0 || deploy(&up, &error) < 0)
         code = cli_fail(cli, &error);
     if (up.project.compose != NULL) {
@@ -162,6 +176,7 @@ const struct cli_command command_up = {
     .examples = "shoal up\n"
                 "shoal up web            # only this service and its dependencies\n"
                 "shoal up -f compose.yaml -f production.yaml -n shop\n"
+                "shoal up --pull always  # update the services whose tags have moved\n"
                 "shoal up --dry-run",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,

@@ -48,6 +48,24 @@ struct up {
     json_t *warnings;      /* Those already printed, as keys. */
 };
 
+/* Entries for the option table of a command that calls up_prepare(). */
+/* clang-format off */
+#define UP_IMAGE_OPTIONS \
+    {.name = "build", .help = "Build images, reusing unchanged steps (default: true)"}, \
+    {.name = "no-build", .help = "Keep the images that the services run now"}, \
+    {.name = "quiet-build", .help = "Do not print the progress of builds"}, \
+    {.name = "pull", .value = "always|missing", \
+     .help = "When to look for newer images (default: each service's pull_policy)"}
+/* clang-format on */
+
+/* up.c: checks the options, and initializes `project`. Returns an exit code. */
+int up_init(struct up *up, struct cli *cli);
+/* Creates the services of the converted project. Selects those that the first `names_count`
+ * operands name, with their dependencies, or all if that is 0. */
+int up_select(struct up *up, size_t names_count, struct error *error);
+/* Validates the selected services, gets their images, and completes their manifests. */
+int up_prepare(struct up *up, struct error *error);
+
 /* up_deploy.c: creates the services from `project.compose`, which up_fini() frees. */
 void up_add_services(struct up *up, enum up_stage stage);
 void up_fini(struct up *up);
@@ -89,6 +107,8 @@ int up_drop_tenant_fields(const struct project *project, json_t *manifest, struc
 int up_validate(struct up *up, struct error *error);
 /* Returns the service whose workload is `manifest` or is named in its label, or NULL. */
 struct up_service *up_service_of(const struct up *up, const json_t *manifest);
+/* Returns true for a Service or an Ingress. */
+bool up_is_route(const json_t *manifest);
 /* Returns false if the manifest belongs to a service that is skipped. */
 bool up_is_selected(const struct up *up, const json_t *manifest);
 /* Applies the objects that the selected services need, except workloads and `routes`. The
@@ -103,6 +123,10 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
 int up_build(struct up *up, struct error *error);
 /* Returns true if only a cluster administrator may create its pods. `workload` may be NULL. */
 bool up_needs_administrator(const json_t *workload);
+
+/* up_pull.c: pulls the images that --pull or pull_policy ask for, and pins them in the workloads.
+ * The other services keep what an earlier run has pinned. */
+int up_pull(struct up *up, struct error *error);
 
 /* up_images.c: gives the services a volume for each VOLUME of their images. That may replace all
  * manifests, which are then named and validated again. Call it after up_build(). */

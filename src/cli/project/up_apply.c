@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "client/patch.h"
+#include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
 #include "objects/apply.h"
@@ -129,7 +130,7 @@ static int try_manifest(const struct up *up, json_t *manifest, const json_t *liv
     return result;
 }
 
-static bool is_route(const json_t *manifest)
+bool up_is_route(const json_t *manifest)
 {
     static const bool routes[MODEL_KINDS_COUNT] = {
         [MODEL_KIND_INGRESS] = true, [MODEL_KIND_SERVICE] = true};
@@ -154,14 +155,15 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
         result = up_check_storage(live, manifest, error);
     if (result == 0 && project_kind(manifest)->owns_volume_data)
         up_keep_size(up, live, manifest);
-    if (result == 0 && project_kind(manifest)->has_rollouts)
+    if (result == 0 && compose_is_workload(project_kind(manifest)) &&
+        !project_kind(manifest)->runs_to_completion)
         result = up_reclaim_template(up, live, error);
     if (result == 0)
         result = try_manifest(up, manifest, live, error);
     if (service != NULL && service->compose->workload == manifest) {
         json_decref(service->live);
         service->live = json_incref(live);
-    } else if (service != NULL && live != NULL && is_route(manifest)) {
+    } else if (service != NULL && live != NULL && up_is_route(manifest)) {
         (void)json_array_append(service->routes, manifest);
     }
     json_decref(live);
@@ -264,7 +266,7 @@ int up_apply_supporting(struct up *up, const json_t *objects, struct error *erro
     const json_t *manifests = up->project.compose->objects;
     JSON_ARRAY_FOREACH (manifest, manifests) {
         const struct up_service *service = up_service_of(up, manifest);
-        if (model_kind_is_workload(project_kind(manifest)) || !up_is_selected(up, manifest) ||
+        if (compose_is_workload(project_kind(manifest)) || !up_is_selected(up, manifest) ||
             (service != NULL && project_find(service->routes, manifest) != NULL))
             continue;
         int result = project_is_policy_kind(project_kind(manifest))
@@ -344,15 +346,16 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
     bool runs_again = service->live != NULL && project_kind(manifest)->runs_to_completion &&
                       (restarts || must_run_again(up, service));
     int result = runs_again ? delete_job(up, service, error) : 0;
-    if (result == 0 && project_kind(manifest)->has_rollouts)
+    if (result == 0 && !project_kind(manifest)->runs_to_completion)
         result = apply_rollout(up, service, &applied, error);
     else if (result == 0 && !(runs_again && project->is_dry_run))
         result = apply(up, manifest, project->is_dry_run, &applied, error);
-    service->is_replaced = !json_equal(field_at(service->live, "spec.template"),
-                                       field_at(applied.object, "spec.template"));
+    service->is_replaced =
+        !json_equal(compose_pod_template(service->live), compose_pod_template(applied.object));
     if (service->is_replaced && strcmp(applied.result, "unchanged") == 0)
         (void)snprintf(applied.result, RESULT_BYTES, "configured"); /* By up_replace_template(). */
-    if (result == 0 && restarts && !service->is_replaced) {
+    if (result == 0 && restarts && !service->is_replaced &&
+        !project_kind(manifest)->has_indirect_pods) {
         service->is_replaced = true;
         result = restart(project, &applied, error);
     }

@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
+#include "compose/groups.h"
 #include "images/images_build.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -154,7 +155,7 @@ static void keep_image(const struct up *up, const struct up_service *service)
 {
     const struct up_service *privileged = find_privileged(up, service);
     const json_t *live = privileged != NULL ? privileged->live : service->live;
-    const json_t *containers = field_at(live, "spec.template.spec.containers");
+    const json_t *containers = field_at(compose_pod_template(live), "spec.containers");
     const char *image = field_text(json_array_get(containers, 0), "image");
     json_auto_t *cluster_image = cluster_image_of(up, service);
     if (privileged != NULL && !up_needs_administrator(live))

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "client/patch.h"
+#include "compose/groups.h"
 #include "history.h"
 #include "model/encoding/json_field.h"
 #include "up.h"
@@ -34,7 +35,8 @@ typedef void reference_visitor(void *context, const struct model_kind_info *kind
 static void each_reference(const struct up *up, reference_visitor *visit, void *context)
 {
     for (size_t i = 0; i < up->services_count; i++) {
-        const json_t *pod = field_at(up->services[i].compose->workload, "spec.template.spec");
+        const json_t *pod =
+            field_at(compose_pod_template(up->services[i].compose->workload), "spec");
         const json_t *container = json_array_get(field_at(pod, "containers"), 0);
         if (up->services[i].stage == UP_SKIPPED)
             continue;
@@ -106,7 +108,7 @@ int up_name_configs(struct up *up, struct error *error)
     for (size_t i = json_array_size(manifests); i-- > 0 && result == 0;) {
         json_t *manifest = json_array_get(manifests, i);
         /* The names in the template take the place of the checksum. */
-        (void)json_object_del(field_at(manifest, "spec.template.metadata.annotations"),
+        (void)json_object_del(field_at(compose_pod_template(manifest), "metadata.annotations"),
                               COMPOSE_ANNOTATION_CHECKSUM);
         if (!project_kind(manifest)->holds_data)
             continue;

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "compose/groups.h"
 #include "history.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
@@ -62,7 +63,7 @@ static void add_holding(json_t *holdings, const char *type, const char *name)
 /* Returns a new set of what two versions of a service cannot have at the same time. */
 static json_t *holdings_of(const json_t *workload)
 {
-    const json_t *pod = field_at(workload, "spec.template.spec");
+    const json_t *pod = field_at(compose_pod_template(workload), "spec");
     const json_t *container = json_array_get(field_at(pod, "containers"), 0);
     json_t *holdings = json_object();
     add_holding(holdings, "name", pod != NULL ? project_name(workload) : "");

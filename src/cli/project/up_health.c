@@ -228,6 +228,10 @@ int up_poll(const struct up *up, struct up_service *service, const json_t *pods,
     if (resource_get(up->project.client, project_kind(workload), up->project.namespace_name,
                      project_name(workload), &service->live, error) < 0)
         return -1;
+    if (project_kind(workload)->has_indirect_pods) { /* A schedule has nothing to wait for. */
+        service->stage = UP_READY;
+        return 0;
+    }
     const struct census census = take_census(up, service, pods);
     uint64_t now_ms = client_now_ms(up->project.client);
     if (census.troubled != NULL)

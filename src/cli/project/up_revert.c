@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "client/patch.h"
+#include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/object/implied.h"
 #include "model/object/revision.h"
@@ -50,7 +51,7 @@ static json_t *manifest_of(const json_t *live)
                                  json_deep_copy(field_at(live, "metadata.labels")), "annotations",
                                  json_object(), "spec", json_deep_copy(field_at(live, "spec")));
     json_t *annotations = field_at(manifest, "metadata.annotations");
-    json_t *pod = field_at(manifest, "spec.template.metadata");
+    json_t *pod = field_at(compose_pod_template(manifest), "metadata");
     (void)json_object_update(annotations, field_at(live, "metadata.annotations"));
     (void)json_object_del(annotations, MODEL_ANNOTATION_REVISION);
     (void)json_object_del(annotations, MODEL_ANNOTATION_TEMPLATE_GENERATION);
@@ -65,8 +66,8 @@ static json_t *manifest_of(const json_t *live)
 
 static const char *image_of(const json_t *workload)
 {
-    return field_text(json_array_get(field_at(workload, "spec.template.spec.containers"), 0),
-                      "image");
+    return field_text(
+        json_array_get(field_at(compose_pod_template(workload), "spec.containers"), 0), "image");
 }
 
 /* A new image that has run on the data may have upgraded it. It works, and the old one may not. */
@@ -98,7 +99,7 @@ static void plan_object(struct reversal *reversal, const json_t *old, bool is_in
     (void)snprintf(key, sizeof(key), "%zu", json_object_size(reversal->snapshot));
     if (is_changed)
         (void)json_array_append(reversal->changed, manifest);
-    if (is_changed || model_kind_is_workload(project_kind(old)))
+    if (is_changed || compose_is_workload(project_kind(old)))
         (void)json_object_set_new(
             reversal->snapshot, key,
             json_pack("{s:s, s:O}", "service", project_name(old), "object", manifest));
@@ -125,11 +126,11 @@ static void mark_failed_template(const struct project *project, const struct up_
 {
     struct error ignored = ERROR_INIT;
     json_auto_t *now = manifest_of(service->live);
-    long number = json_equal(field_at(now, "spec.template"),
-                             field_at(service->compose->workload, "spec.template"))
-                      ? 0
-                      : rollout_find_revision(project->client, project_kind(now),
-                                              project->namespace_name, service->live);
+    long number =
+        json_equal(compose_pod_template(now), compose_pod_template(service->compose->workload))
+            ? 0
+            : rollout_find_revision(project->client, project_kind(now), project->namespace_name,
+                                    service->live);
     json_auto_t *patch = json_pack("{s:{s:{s:o}}}", "metadata", "annotations",
                                    ROLLOUT_ANNOTATION_REVERTED, json_sprintf("%ld", number));
     if (number > 0)

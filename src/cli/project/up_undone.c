@@ -17,9 +17,10 @@ static bool is_entry_of(const json_t *entry, const char *operation)
 
 /* Moves the entry's fields of the pod template to `own`. Returns false if it has none. `own` is
  * usually NULL: fields that no entry lists are Shoal's, unless another manager applies too. */
-static bool move_template(json_t *entry, json_t *own)
+static bool move_template(json_t *entry, json_t *own, const char *key)
 {
-    json_auto_t *template = json_deep_copy(field_at(entry, "fieldsV1.f:spec.f:template"));
+    json_auto_t *template =
+        json_deep_copy(json_object_get(field_at(entry, "fieldsV1.f:spec"), key));
     json_t *metadata = json_object_get(template, "f:metadata");
     /* Removing this one would restart the pods. */
     (void)json_object_del(field_at(metadata, "f:annotations"), "f:" UP_ANNOTATION_RESTARTED);
@@ -30,8 +31,9 @@ static bool move_template(json_t *entry, json_t *own)
         (void)json_object_del(template, "f:metadata");
     bool has_fields = json_object_size(template) > 0;
     if (has_fields) {
-        (void)json_object_update_recursive(field_at(own, "fieldsV1.f:spec.f:template"), template);
-        (void)json_object_del(field_at(entry, "fieldsV1.f:spec"), "f:template");
+        (void)json_object_update_recursive(json_object_get(field_at(own, "fieldsV1.f:spec"), key),
+                                           template);
+        (void)json_object_del(field_at(entry, "fieldsV1.f:spec"), key);
     }
     return has_fields;
 }
@@ -51,7 +53,8 @@ int up_reclaim_template(const struct up *up, const json_t *live, struct error *e
     JSON_ARRAY_FOREACH (entry, entries) {
         if (is_entry_of(entry, "Update") &&
             (up->is_rollback || string_in_list(field_text(entry, "manager"), undoers)))
-            has_moved |= move_template(entry, own);
+            has_moved |= move_template(entry, own, "f:template") ||
+                         move_template(entry, own, "f:jobTemplate");
     }
     json_auto_t *patch = json_pack("{s:{s:o*}}", "metadata", "managedFields", entries);
     return has_moved ? project_write(&up->project, "PATCH", live, PATCH_MERGE, patch, error) : 0;
@@ -60,8 +63,9 @@ int up_reclaim_template(const struct up *up, const json_t *live, struct error *e
 /* The next up_reclaim_template() takes over the fields that this sets. */
 int up_replace_template(const struct project *project, const json_t *manifest, struct error *error)
 {
-    json_auto_t *patch = json_pack("[{s:s, s:s, s:O?}]", "op", "replace", "path", "/spec/template",
-                                   "value", field_at(manifest, "spec.template"));
+    const char *key = project_kind(manifest)->has_indirect_pods ? "jobTemplate" : "template";
+    json_auto_t *patch = json_pack("[{s:s, s:s+, s:O?}]", "op", "replace", "path", "/spec/", key,
+                                   "value", json_object_get(field_at(manifest, "spec"), key));
     return project_write_as(project, UP_MANAGER, "PATCH", manifest, PATCH_JSON, patch, error);
 }
 

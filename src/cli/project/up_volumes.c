@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
@@ -11,15 +12,15 @@
 
 static const json_t *mounts_of(const json_t *workload)
 {
-    return field_at(json_array_get(field_at(workload, "spec.template.spec.containers"), 0),
+    return field_at(json_array_get(field_at(compose_pod_template(workload), "spec.containers"), 0),
                     "volumeMounts");
 }
 
 /* Appends where a mount keeps its data. Appends nothing if that does not outlive the pod. */
 static void describe_storage(const json_t *workload, const json_t *mount, struct buf *text)
 {
-    const json_t *volume = field_find(field_at(workload, "spec.template.spec.volumes"), "name",
-                                      field_text(mount, "name"));
+    const json_t *volume = field_find(field_at(compose_pod_template(workload), "spec.volumes"),
+                                      "name", field_text(mount, "name"));
     const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
     const char *host_path = field_text(volume, "hostPath.path");
     if (claim[0] != '\0')

@@ -11,9 +11,12 @@
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
+#include "objects/convert.h"
 #include "output/output.h"
 #include "pods/own_pod.h"
 #include "pods/session.h"
+#include "project/one_off.h"
+#include "project/up.h"
 
 #define POLL_MS 100
 /* Exit code for a container that could not be run, as in `docker run`. */
@@ -44,6 +47,21 @@ static const struct cli_option options[] = {
     {.name = "rm", .help = "Delete the pod after it exits (default: true)"},
     {.name = "interactive", .letter = 'i', .help = "Pass stdin to the container"},
     {.name = "tty", .letter = 't', .help = "Allocate a TTY for the container"},
+    /* The options after this one require it. */
+    {.name = "service", .help = "Run a service of the Compose project instead of an image"},
+    {.name = "entrypoint", .value = "COMMAND", .help = "Replace the service's entrypoint"},
+    {.name = "user", .letter = 'u', .value = "USER", .help = "Replace the service's user"},
+    {.name = "workdir", .letter = 'w', .value = "DIR", .help = "Replace the service's working_dir"},
+    {.name = "no-tty",
+     .letter = 'T',
+     .help = "Allocate no TTY for the service, even on a terminal"},
+    {.name = "no-deps", .help = "Do not start the service's dependencies"},
+    UP_IMAGE_OPTIONS,
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait for dependencies (default: 10m)"},
+    CONVERT_PROJECT_OPTIONS_WITH(0),
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 
@@ -66,7 +84,11 @@ static int add_env(json_t *env, struct cli *cli, const char *text, struct error 
     json_t *item = value != NULL ? json_pack("{s:s, s:s}", "name", name, "value", value) : NULL;
     if (value != NULL && item == NULL)
         return error_set(error, ERROR_INVALID, "--env %s: the value is not valid UTF-8", name);
-    return item != NULL ? json_array_append_new(env, item) : 0;
+    json_t *old = field_find(env, "name", name);
+    if (item == NULL || old == NULL)
+        return item != NULL ? json_array_append_new(env, item) : 0;
+    (void)json_object_clear(old);
+    return json_object_update_new(old, item);
 }
 
 static int add_port(json_t *ports, const char *text, struct error *error)
@@ -84,16 +106,13 @@ static int add_port(json_t *ports, const char *text, struct error *error)
                                                   protocol));
 }
 
-/* Uses --name, or derives a generateName from the image: "shoal.example/Web_1:2" gives "web-1-". */
+/* Derives a generateName from the image: "shoal.example/Web_1:2" gives "web-1-". */
 static json_t *metadata_of(const struct cli_arguments *arguments)
 {
     char prefix[NAME_CHARS_MAX + 2];
     size_t length = 0;
-    const char *name = cli_value(arguments, "name");
     const char *image = cli_operand(arguments, 0);
     const char *slash = strrchr(image, '/');
-    if (name != NULL)
-        return json_pack("{s:s}", "name", name);
     for (image = slash != NULL ? slash + 1 : image;
          *image != '\0' && *image != ':' && *image != '@' && length < NAME_CHARS_MAX; image++) {
         char c = (char)(*image >= 'A' && *image <= 'Z' ? *image + 'a' - 'A' : *image);
@@ -105,33 +124,42 @@ static json_t *metadata_of(const struct cli_arguments *arguments)
     return json_pack("{s:s}", "generateName", length > 0 ? prefix : "run-");
 }
 
-static int build_pod(const struct running *running, json_t **ret_pod, struct error *error)
+/* Returns a new manifest, or NULL if the command line is not valid UTF-8. */
+static json_t *pod_of_image(const struct cli_arguments *arguments)
+{
+    json_auto_t *words = json_array();
+    for (size_t i = 1; i < cli_operands_count(arguments); i++)
+        if (json_array_append_new(words, json_string(cli_operand(arguments, i))) < 0)
+            return NULL;
+    return json_pack("{s:s, s:s, s:o, s:{s:s, s:i, s:[{s:s, s:s, s:O}]}}", "apiVersion", "v1",
+                     "kind", "Pod", "metadata", metadata_of(arguments), "spec", "restartPolicy",
+                     "Never", "terminationGracePeriodSeconds", GRACE_S, "containers", "name",
+                     "main", "image", cli_operand(arguments, 0), "args", words);
+}
+
+/* Applies the options that images and services have in common. */
+static int complete_pod(const struct running *running, json_t *pod, struct error *error)
 {
     const struct cli_arguments *arguments = running->arguments;
-    json_t *env = json_array();
-    json_t *ports = json_array();
-    json_t *words = json_array();
-    int result = 0;
-    for (size_t i = 0; result == 0 && i < cli_values_count(arguments, "env"); i++)
-        result = add_env(env, running->pod.cli, cli_value_at(arguments, "env", i), error);
-    for (size_t i = 0; result == 0 && i < cli_values_count(arguments, "publish"); i++)
-        result = add_port(ports, cli_value_at(arguments, "publish", i), error);
-    for (size_t i = 1; result == 0 && i < cli_operands_count(arguments); i++)
-        if (json_array_append_new(words, json_string(cli_operand(arguments, i))) < 0)
-            result = error_set(error, ERROR_INVALID, "argument %zu is not valid UTF-8", i);
-    json_t *pod = json_pack(
-        "{s:s, s:s, s:o, s:{s:s, s:i, s:[{s:s, s:s, s:o, s:o, s:o, s:b, s:b, s:b}]}}", "apiVersion",
-        "v1", "kind", "Pod", "metadata", metadata_of(arguments), "spec", "restartPolicy", "Never",
-        "terminationGracePeriodSeconds", GRACE_S, "containers", "name", "main", "image",
-        cli_operand(arguments, 0), "args", words, "env", env, "ports", ports, "stdin",
-        running->input, "stdinOnce", running->input, "tty", running->terminal);
-    if (result == 0 && pod == NULL)
-        result = error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
-    if (result == 0)
-        *ret_pod = pod;
-    else
-        json_decref(pod);
-    return result;
+    const char *name = cli_value(arguments, "name");
+    json_t *container = json_array_get(field_at(pod, "spec.containers"), 0);
+    json_auto_t *env = json_array(), *ports = json_array();
+    (void)json_array_extend(env, json_object_get(container, "env"));
+    for (size_t i = 0; i < cli_values_count(arguments, "env"); i++)
+        if (add_env(env, running->pod.cli, cli_value_at(arguments, "env", i), error) < 0)
+            return -1;
+    for (size_t i = 0; i < cli_values_count(arguments, "publish"); i++)
+        if (add_port(ports, cli_value_at(arguments, "publish", i), error) < 0)
+            return -1;
+    if (pod == NULL || (name != NULL && json_object_set_new(field_at(pod, "metadata"), "name",
+                                                            json_string(name)) < 0))
+        return error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
+    if (name != NULL)
+        (void)json_object_del(field_at(pod, "metadata"), "generateName");
+    return json_object_update_new(container,
+                                  json_pack("{s:O, s:O, s:b, s:b, s:b}", "env", env, "ports", ports,
+                                            "stdin", running->input, "stdinOnce", running->input,
+                                            "tty", running->terminal));
 }
 
 /* ---- Following the pod */
@@ -150,11 +178,10 @@ static int show_output(struct running *running, struct error *error)
 static int interact(struct running *running, struct error *error)
 {
     buf_auto_t path = BUF_INIT;
-    int ignored = 0; /* Unused: the exit code comes from the pod's status. */
     session_path(running->pod.namespace_name, buf_text(&running->pod.name), "attach",
                  running->input, running->terminal, NULL, &path);
-    return session_run(running->pod.cli, running->pod.client, buf_text(&path), running->input,
-                       running->terminal, &ignored, error);
+    return session_attach(running->pod.cli, running->pod.client, buf_text(&path), running->input,
+                          running->terminal, error);
 }
 
 static bool has_ended(const struct running *running)
@@ -167,10 +194,16 @@ static bool has_ended(const struct running *running)
     return state.done;
 }
 
+/* A short command may exit before it is attached to, and leaves its output in the log. */
 static int follow(struct running *running, struct error *error)
 {
-    if ((running->input || running->terminal) && !has_ended(running))
-        return interact(running, error);
+    if ((running->input || running->terminal) && !has_ended(running)) {
+        if (interact(running, error) == 0)
+            return 0;
+        if (strstr(error->message, "is not running") == NULL)
+            return -1;
+        *error = ERROR_INIT;
+    }
     return show_output(running, error);
 }
 
@@ -229,9 +262,15 @@ static int finish_pod(struct running *running, bool deletes)
 static int run_pod(struct running *running)
 {
     struct error error = ERROR_INIT;
-    json_t *manifest = NULL;
-    if (build_pod(running, &manifest, &error) < 0 ||
-        own_pod_create(&running->pod, manifest, &error) < 0) {
+    const struct cli_arguments *arguments = running->arguments;
+    const bool is_service = cli_flag(arguments, "service", false);
+    json_auto_t *manifest =
+        is_service ? one_off_prepare(running->pod.cli, arguments) : pod_of_image(arguments);
+    if (is_service && manifest == NULL)
+        return CODE_NOT_RUN;
+    if (cli_connect(running->pod.cli, arguments, &running->pod.client, &error) < 0 ||
+        complete_pod(running, manifest, &error) < 0 ||
+        own_pod_create(&running->pod, json_incref(manifest), &error) < 0) {
         (void)cli_fail(running->pod.cli, &error);
         return CODE_NOT_RUN;
     }
@@ -303,15 +342,34 @@ int cli_run_on_node(struct cli *cli, const struct cli_arguments *arguments, json
     return code;
 }
 
+/* Returns an option that was given although it needs --service, or NULL. */
+static const char *find_service_option(const struct cli_arguments *arguments)
+{
+    const struct cli_option *option = options;
+    while (strcmp(option->name, "service") != 0)
+        option++;
+    while ((++option)->name != NULL)
+        if (cli_values_count(arguments, option->name) > 0)
+            return option->name;
+    return NULL;
+}
+
 static int run(struct cli *cli, const struct cli_arguments *arguments)
 {
-    struct error error = ERROR_INIT;
+    const bool is_service = cli_flag(arguments, "service", false);
+    /* As in Compose, a service gets stdin, and a TTY if it runs on one. */
+    const bool attaches = is_service && !cli_flag(arguments, "detach", false);
+    const bool has_tty = attaches && !cli_flag(arguments, "no-tty", false) &&
+                         isatty(fileno(cli->io.in)) && isatty(fileno(cli->io.out));
     struct running running = {.pod = {.cli = cli, .namespace_name = resource_namespace(arguments)},
                               .arguments = arguments,
-                              .input = cli_flag(arguments, "interactive", false),
-                              .terminal = cli_flag(arguments, "tty", false)};
+                              .input = cli_flag(arguments, "interactive", attaches),
+                              .terminal = cli_flag(arguments, "tty", has_tty)};
     if (cli_operands_count(arguments) == 0)
-        return cli_usage_error(cli, arguments, "specify an image");
+        return cli_usage_error(cli, arguments, "specify %s", is_service ? "a service" : "an image");
+    if (!is_service && find_service_option(arguments) != NULL)
+        return cli_usage_error(cli, arguments, "--%s requires --service",
+                               find_service_option(arguments));
     if (cli_operands_count(arguments) > 1 && strncmp(cli_operand(arguments, 1), "--image", 7) == 0)
         return cli_usage_error(cli, arguments,
                                "the image is the first argument, not an option: shoal run --name "
@@ -320,10 +378,6 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     if (running.terminal && !cli_flag(arguments, "detach", false) && !isatty(fileno(cli->io.in)))
         return cli_usage_error(cli, arguments,
                                "-t requires stdin to be a terminal; use -i instead");
-    if (cli_connect(cli, arguments, &running.pod.client, &error) < 0) {
-        (void)cli_fail(cli, &error);
-        return CODE_NOT_RUN;
-    }
     int code = run_pod(&running);
     buf_fini(&running.pod.name);
     return code;
@@ -331,15 +385,18 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_run = {
     .name = "run",
-    .synopsis = "IMAGE [ARGUMENT...]",
+    .synopsis = "IMAGE|--service SERVICE [ARGUMENT...]",
     .summary = "Run a container and print its output",
     .description =
         "Starts a pod on any node, prints its output, deletes it and exits with its exit code.\n"
         "Ctrl-C terminates the pod. Arguments replace the image's CMD. The exit code is 125 if\n"
-        "the container could not be run.",
+        "the container could not be run.\n"
+        "With --service, works like `docker compose run --rm`: starts the service's dependencies,\n"
+        "and gives the pod its image, variables and volumes, but not its ports.",
     .examples = "shoal run busybox echo hello\n"
                 "shoal run -it busybox sh   # an interactive shell\n"
                 "shoal run -e LEVEL=3 shop:1 python3 check.py\n"
+                "shoal run --service web ./manage.py migrate\n"
                 "shoal run -d --name web -p 8080:80 nginx:1.27",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,

@@ -102,6 +102,7 @@ static const struct kind {
     bool is_data;
 } kinds[] = {
     {"ConfigMap", "v1", true},
+    {"CronJob", "batch/v1", false},
     {"DaemonSet", "apps/v1", false},
     {"Deployment", "apps/v1", false},
     {"Ingress", "networking.k8s.io/v1", false},

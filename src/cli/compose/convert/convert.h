@@ -35,6 +35,7 @@ struct service {
     const json_t *model;
     char name[NAME_BYTES_MAX]; /* The name of its objects. */
     enum service_kind kind;
+    bool is_scheduled;   /* Its Job is the template of a CronJob. */
     bool writes_data;    /* Writes to a volume that outlives its pod. */
     bool is_exclusive;   /* Uses something of its node that a second pod could not use. */
     json_t *workload;    /* The spec of the Deployment, DaemonSet or Job. */
@@ -91,6 +92,13 @@ const char *convert_origin(const struct conversion *conversion, const char *kind
 void service_convert(struct conversion *conversion, const char *name,
                      struct compose_service *ret_result);
 spec_converter service_dependencies, service_labels, service_workload_labels;
+
+/* ---- schedule.c */
+
+/* Returns true if the service has a schedule. Reports what conflicts with that. */
+bool schedule_is_set(const struct service *service, const struct model_path *path);
+/* Returns the new spec of a CronJob that runs the service's Job. */
+json_t *schedule_spec(const struct service *service);
 
 /* ---- build.c, pod.c and deploy.c */
 

@@ -8,12 +8,23 @@
 #include "base/memory_auto.h"
 #include "convert/convert.h"
 #include "load/load.h"
+#include "model/kind.h"
 #include "model/object/volume_group.h"
+
+bool compose_is_workload(const struct model_kind_info *kind)
+{
+    return kind->pod_keys != NULL;
+}
+
+json_t *compose_pod_template(const json_t *workload)
+{
+    const json_t *job = field_at(workload, "spec.jobTemplate");
+    return field_at(job != NULL ? job : workload, "spec.template");
+}
 
 json_t *compose_pod_spec(const json_t *workload)
 {
-    const json_t *job = field_at(workload, "spec.jobTemplate");
-    json_t *pod = field_at(job != NULL ? job : workload, "spec.template.spec");
+    json_t *pod = json_object_get(compose_pod_template(workload), "spec");
     return pod != NULL ? pod : json_object_get(workload, "spec");
 }
 

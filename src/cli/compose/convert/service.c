@@ -1,4 +1,4 @@
-/* Converts a service to a Deployment, DaemonSet or Job. */
+/* Converts a service to a Deployment, DaemonSet, Job or CronJob. */
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -108,7 +108,7 @@ static enum service_kind choose_kind(const struct service *service, const struct
                      "must be no, always, on-failure[:RETRIES] or unless-stopped");
     if (strcmp(mode, "global") == 0)
         return SERVICE_DAEMON_SET;
-    if (strcmp(mode, "replicated-job") == 0)
+    if (strcmp(mode, "replicated-job") == 0 || service->is_scheduled)
         return SERVICE_JOB;
     if (mode[0] != '\0' && strcmp(mode, "replicated") != 0)
         source_error(service->source, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "deploy"), "mode"),
@@ -153,6 +153,9 @@ static void finish_job(struct service *service)
         json_integer(!is_retried ? 0
                      : limit > 0 ? limit
                                  : INT32_MAX));
+    if (service->is_scheduled && restart == RESTART_ALWAYS)
+        source_note(service->source, MODEL_PATH_KEY(SERVICE_PATH(service->result->name), "restart"),
+                    "a scheduled service is restarted only if it fails");
     if (replicas_of(service->model) != 1) {
         put(service->workload, "completions", json_integer(replicas_of(service->model)));
         put(service->workload, "parallelism", json_integer(replicas_of(service->model)));
@@ -239,15 +242,16 @@ static void emit_workload(struct service *service, const struct model_path *path
         put(metadata, "annotations", json_incref(service->pod_annotations));
     put(service->workload, "template",
         json_pack("{s:o, s:O}", "metadata", metadata, "spec", service->pod));
-    service->result->workload =
-        convert_emit(conversion,
-                     &(struct manifest){.kind = kinds[service->kind],
-                                        .name = service->name,
-                                        .app = service->name,
-                                        .origin = service->result->name,
-                                        .annotations = service->annotations,
-                                        .body = json_pack("{s:O}", "spec", service->workload)},
-                     path);
+    json_t *spec = service->is_scheduled ? schedule_spec(service) : json_incref(service->workload);
+    service->result->workload = convert_emit(
+        conversion,
+        &(struct manifest){.kind = service->is_scheduled ? "CronJob" : kinds[service->kind],
+                           .name = service->name,
+                           .app = service->name,
+                           .origin = service->result->name,
+                           .annotations = service->annotations,
+                           .body = json_pack("{s:o}", "spec", spec)},
+        path);
 }
 
 static json_t *image_of(const struct service *service)
@@ -273,8 +277,12 @@ void service_convert(struct conversion *conversion, const char *name,
                               .pod_annotations = json_object(),
                               .private_values = json_object(),
                               .inputs = json_array()};
-    *ret_result = (struct compose_service){.name = name, .project = conversion->project};
+    *ret_result =
+        (struct compose_service){.name = name,
+                                 .anonymous_claims = source_keep(conversion->source, json_array()),
+                                 .project = conversion->project};
     convert_name(service.name, "%s", name);
+    service.is_scheduled = schedule_is_set(&service, path);
     service.kind = choose_kind(&service, path);
     service.container = json_pack("{s:s, s:o}", "name", service.name, "image", image_of(&service));
     service.pod = json_pack("{s:b, s:b, s:i, s:[o]}", "automountServiceAccountToken", false,

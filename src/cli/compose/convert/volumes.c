@@ -235,6 +235,8 @@ static void mount_anonymous(struct service *service, const char *owner, bool is_
         put(annotations, COMPOSE_ANNOTATION_IMAGE_VOLUME,
             json_sprintf("%s:%s", owner, mount->target));
     convert_name(name, "%s", json_text(origin));
+    if (strcmp(owner, service->result->name) == 0)
+        push(service->result->anonymous_claims, json_string(name));
     volumes_add_storage(
         service,
         (struct manifest){.name = name, .origin = json_text(origin), .annotations = annotations},

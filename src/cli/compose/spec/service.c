@@ -223,6 +223,8 @@ static const struct spec_field ingress[] = {
 static const struct spec_field extension[] = {
     {MAP("ingress", ingress, SINGLE), .short_key = "host", .identify = identify_route,
      HONORED(ports_ingress, "Ingresses")},
+    {IS("schedule", TEXT, 0), HONORED(NULL, "a CronJob with this cron schedule")},
+    {IS("time_zone", TEXT, 0), HONORED(NULL, "of the schedule; the default is UTC")},
     {.name = NULL},
 };
 
@@ -307,7 +309,7 @@ const struct spec_field spec_service[] = {
     {IS("privileged", BOOLEAN, 0), HONORED(container_privileged, NULL)},
     {DISTINCT("profiles", LIST)},
     {MAP("provider", provider, 0), REJECTED("providers require Docker")},
-    {IS("pull_policy", TEXT, 0), HONORED(container_pull_policy, "a period means `always`")},
+    {IS("pull_policy", TEXT, 0), HONORED(container_pull_policy, "with `always` or a period, every `shoal up` pulls")},
     {IS("pull_refresh_after", TEXT, 0), HARMLESS("images are not refreshed on a schedule")},
     {IS("read_only", BOOLEAN, 0), HONORED(container_read_only, NULL)},
     {IS("restart", TEXT, 0), HONORED(NULL, "see [Workloads](#workloads)")},

@@ -51,6 +51,7 @@ struct api_pull {
     uint64_t done_bytes, total_bytes; /* The total is 0 until it is known. */
     bool ended;
     const struct error *error; /* Set if the pull failed. */
+    const char *digest;        /* Of a pulled image, as in a pod's imageID. May be NULL. */
 };
 
 /* Where `namespace_name` is optional, NULL stands for a cluster administrator. */

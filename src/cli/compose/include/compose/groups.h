@@ -5,6 +5,12 @@
 
 #include "compose/project.h"
 
+struct model_kind_info;
+
+/* Returns true if a service can become an object of this kind. */
+bool compose_is_workload(const struct model_kind_info *kind);
+/* Returns the pod template of a workload, or NULL. */
+json_t *compose_pod_template(const json_t *workload);
 /* Returns the pod spec of a workload or a Pod, or NULL. */
 json_t *compose_pod_spec(const json_t *workload);
 /* Returns the path of a pod's hostPath volume, or NULL if it has another type or every node has

@@ -81,9 +81,10 @@ struct compose_endpoint {
 
 struct compose_service {
     const char *name; /* As written in the Compose file. */
-    /* The Deployment, DaemonSet or Job: one of `compose_project.objects`. The pod template of a Job
-     * is immutable, so a Job must be deleted before it is applied again. */
+    /* The Deployment, DaemonSet, Job or CronJob: one of `compose_project.objects`. The pod template
+     * of a Job is immutable, so a Job must be deleted before it is applied again. */
     json_t *workload;
+    json_t *anonymous_claims;    /* The names of the PVCs that only its own containers use. */
     struct compose_build *build; /* NULL if the image is not built. */
     struct compose_dependency *dependencies;
     size_t dependencies_count;
@@ -115,6 +116,12 @@ void compose_project_print_model(const struct compose_project *project, FILE *ou
 
 /* Returns true if a service of any profile would have a workload of this name. */
 bool compose_project_has_workload(const struct compose_project *project, const char *name);
+
+/* Returns the profiles of a service if none of them is active, or else NULL. */
+const json_t *compose_project_profiles_of(const struct compose_project *project, const char *name);
+/* Splits a command as the file's would be. Returns a new list, or NULL after printing an error,
+ * which makes the conversion fail. */
+json_t *compose_project_split_command(struct compose_project *project, const char *text);
 
 /* Creates the manifests. Call it once. Returns 0, or -1 after printing all errors. The manifests do
  * not enforce `depends_on`: the caller applies the workloads in order and waits in between. */

@@ -1,0 +1,14 @@
+/* The part of `shoal run --service` that knows the project (docs/adr/0230). */
+#ifndef SHOAL_CLI_PROJECT_ONE_OFF_H
+#define SHOAL_CLI_PROJECT_ONE_OFF_H
+
+#include <jansson.h>
+
+#include "cli_internal.h"
+
+/* Starts the dependencies of the service that the first operand names, and creates what its pod
+ * needs. Returns a new manifest for a pod that runs the other operands, or NULL after printing the
+ * error. Prints nothing to stdout. */
+json_t *one_off_prepare(struct cli *cli, const struct cli_arguments *arguments);
+
+#endif

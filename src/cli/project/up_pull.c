@@ -1,0 +1,115 @@
+/* Pulls images, and pins them by digest in the workloads, so that a service is replaced exactly if
+ * its image has changed (docs/adr/0230). */
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/json_foreach.h"
+#include "compose/groups.h"
+#include "images/images.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
+#include "output/output.h"
+#include "up.h"
+
+static json_t *container_of(const json_t *workload)
+{
+    return json_array_get(field_at(compose_pod_spec(workload), "containers"), 0);
+}
+
+/* Returns false if the file has chosen the digest, or a build does. */
+static bool follows_tag(const struct up *up, const struct up_service *service)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].compose->build != NULL &&
+            compose_service_runs_image_of(service->compose, up->services[i].compose))
+            return false;
+    return strchr(field_text(container_of(service->compose->workload), "image"), '@') == NULL;
+}
+
+static bool must_pull(const struct up *up, const json_t *container)
+{
+    const char *option = cli_value(up->arguments, "pull");
+    const char *policy = field_text(container, "imagePullPolicy");
+    if (up->project.is_dry_run || strcmp(policy, "Never") == 0)
+        return false;
+    return option != NULL ? strcmp(option, "always") == 0 : strcmp(policy, "Always") == 0;
+}
+
+/* Returns true if the workload has pods, and all of them run the image with this digest. */
+static bool runs_digest(const json_t *workload, const json_t *pods, const char *digest)
+{
+    bool has_pod = false;
+    JSON_ARRAY_FOREACH (pod, pods) {
+        const json_t *status = json_array_get(field_at(pod, "status.containerStatuses"), 0);
+        if (!model_pod_belongs_to(pod, field_text(workload, "metadata.uid")))
+            continue;
+        if (strstr(field_text(status, "imageID"), digest) == NULL)
+            return false;
+        has_pod = true;
+    }
+    return has_pod;
+}
+
+/* Appends the digest that the tag has now. The users of a namespace can shadow its images, so a
+ * privileged service takes those of the whole cluster. That works without the namespace's pull
+ * secrets, so its failure is only a warning. */
+static int pull_service(const struct up *up, const struct up_service *service, const char *image,
+                        struct buf *digest, struct error *error)
+{
+    const struct project *project = &up->project;
+    const bool is_privileged = up_needs_administrator(service->compose->workload);
+    const struct images_scope scope = {project->cli, project->client,
+                                       is_privileged ? NULL : project->namespace_name};
+    struct error failure = ERROR_INIT;
+    (void)fprintf(project->cli->io.out, "Pulling %s\n", service->compose->name);
+    int result = images_pull_digest(&scope, image, digest, &failure);
+    if (result < 0 && !is_privileged && failure.code != ERROR_UNSUPPORTED) {
+        *error = failure;
+        return error_prefix(error, "nothing was changed: cannot pull the image of service %s",
+                            service->compose->name);
+    }
+    if (result < 0) {
+        (void)error_prefix(&failure, "service %s may keep an older image", service->compose->name);
+        output_warning(project->cli, failure.message);
+    }
+    return 0;
+}
+
+static int choose_image(const struct up *up, const struct up_service *service, json_t **pods,
+                        struct error *error)
+{
+    json_t *container = container_of(service->compose->workload);
+    const char *image = field_text(container, "image");
+    const char *live_image = field_text(container_of(service->live), "image");
+    buf_auto_t pinned = BUF_INIT, digest = BUF_INIT;
+    buf_printf(&pinned, "%s@", image);
+    if (must_pull(up, container) && pull_service(up, service, image, &digest, error) < 0)
+        return -1;
+    if (digest.size_bytes == 0) {
+        /* As on a Docker host, the last pull lasts. A tenant's choice does not gain privileges. */
+        if (string_has_prefix(live_image, buf_text(&pinned)) &&
+            (up_needs_administrator(service->live) ||
+             !up_needs_administrator(service->compose->workload)))
+            (void)json_object_set_new(container, "image", json_string(live_image));
+        return 0;
+    }
+    if (*pods == NULL && project_list_pods(&up->project, pods, error) < 0)
+        return -1;
+    /* Adding the digest would replace the pods. */
+    if (strcmp(live_image, image) == 0 && runs_digest(service->live, *pods, buf_text(&digest)))
+        return 0;
+    buf_append_text(&pinned, buf_text(&digest));
+    return json_object_set_new(container, "image", json_string(buf_text(&pinned)));
+}
+
+int up_pull(struct up *up, struct error *error)
+{
+    json_auto_t *pods = NULL;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service->stage != UP_SKIPPED && follows_tag(up, service) &&
+            choose_image(up, service, &pods, error) < 0)
+            return -1;
+    }
+    return 0;
+}
