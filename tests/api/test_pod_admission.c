@@ -313,7 +313,7 @@ static void add_old_node(void)
 
 #define COPYING_POD(name)                                                                          \
     "{metadata: {name: " name ", annotations: {shoal.dev/copy-files: \"%s\"}}, spec: "             \
-                              "{containers: [{name: main, image: web}]}}"
+    "{containers: [{name: main, image: web}]}}"
 
 START_TEST(files_are_not_copied_while_a_node_would_ignore_them)
 {
