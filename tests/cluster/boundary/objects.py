@@ -117,6 +117,7 @@ NEEDS = {
     "Variable": lambda i: {"expression": "true"},
     "AuditAnnotation": lambda i: {"valueExpression": "null"},
     "ParamRef": lambda i: {"name": "thing"},
+    "ACMEDNS01": lambda i: {"httpreq": {"endpoint": "https://192.0.2.1"}, "secretName": "thing"},
     "PipelineParameter": lambda i: {"value": "x"},
     "PipelineMLflow": lambda i: {"uri": "http://mlflow.default"},
 }
@@ -142,6 +143,8 @@ STRINGS = {
     ("HTTPIngressPath", "path"): lambda i, n: padded("/x", n),
     ("ACMEIssuerSpec", "server"): lambda i, n: padded("https://ca.example/", n),
     ("ACMEIssuerSpec", "email"): lambda i, n: padded("admin@", n),
+    ("ACMEHTTPReq", "endpoint"): lambda i, n: padded("https://192.0.2.1/", n),
+    ("ACMEDomain", "namespaces"): lambda i, n: padded(f"x{i}", min(n, 63)),
     ("PipelineMLflow", "uri"): lambda i, n: padded("http://mlflow.default/", n),
     ("PipelineStep", "when"): lambda i, n: padded("1 != ", n),
     ("CronJobSpec", "schedule"): lambda i, n: "*," * (n // 2 - 5) + "1 * * * *",
@@ -162,6 +165,7 @@ CHOICES = {
     "MetricSpec": "resource object pods external",
     "PodFailurePolicyRule": "onExitCodes onPodConditions",
     "NetworkPolicyPeer": "podSelector ipBlock",
+    "ACMEDNS01": "httpreq rfc2136",
     "ServiceBackendPort": "number name",
     "PersistentVolumeSpec": "hostPath local nfs",
 }
