@@ -132,10 +132,11 @@ YAML
 
 _status_has() { [[ $(machine_exec m1 shoal status) == *"node m6: "*"$1"* ]]; }
 
-# Adds ballast each time, because the agent may free space by removing images.
+# Adjusts the ballast each time, because the agent may still be fetching images, or may free space by removing them.
 _nearly_full_is_reported() {
     machine_exec m6 sh -c 'spare=$(($(df --output=avail -k /var/lib/shoal | tail -n 1) - 10000))
-        [ "$spare" -le 0 ] || head -c "$spare"K /dev/zero >>/var/lib/shoal/ballast'
+        if [ "$spare" -lt 0 ]; then truncate -s "$spare"K /var/lib/shoal/ballast
+        else head -c "$spare"K /dev/zero >>/var/lib/shoal/ballast; fi'
     _status_has "of the limit on bytes on the data directory"
 }
 
