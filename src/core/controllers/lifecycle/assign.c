@@ -38,13 +38,16 @@ static struct wire_resources requests_of(const struct model_workload *spec,
     return requests;
 }
 
-/* A pod whose data is on this node can run nowhere else, and is how users delete files from it. */
+/* A pod whose data is on this node can run nowhere else, and is how users delete files from it.
+ * A node that was only selected for a PVC has no data yet. */
 static bool is_exempt_from_pressure(const struct reconcile_context *ctx,
                                     const struct model_workload *spec, uint32_t ordinal)
 {
     struct volume_constraints place;
+    struct model_binding binding;
     volume_constraints(ctx->view, spec, ordinal, &place);
-    return place.node == ctx->control->config.node;
+    return place.node == ctx->control->config.node &&
+           volumes_binding(ctx->view, place.pvc, &binding);
 }
 
 /* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
