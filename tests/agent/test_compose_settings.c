@@ -159,17 +159,19 @@ START_TEST(a_high_ulimit_requires_a_capability)
 }
 END_TEST
 
-START_TEST(only_listed_host_paths_become_devices)
+START_TEST(only_marked_host_paths_become_devices)
 {
-    struct podspec *podspec = translate(
-        "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"annotations\":{"
-        "\"shoal.dev/devices\":\"/dev/e,/dev/ab\"},\"name\":\"p\",\"namespace\":\"n\"},"
-        "\"spec\":{\"containers\":[{\"command\":[\"run\"],\"image\":\"i\",\"name\":\"c\","
-        "\"volumeMounts\":[{\"mountPath\":\"/dev/a\",\"name\":\"h\"},"
-        "{\"mountPath\":\"/dev/ab\",\"name\":\"h\",\"readOnly\":true},"
-        "{\"mountPath\":\"/dev/e\",\"name\":\"e\"}]}],\"volumes\":["
-        "{\"emptyDir\":{},\"name\":\"e\"},{\"hostPath\":{\"path\":\"/dev/sda\"},\"name\":\"h\"}]}}",
-        "");
+    struct podspec *podspec =
+        translate("{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"annotations\":{"
+                  "\"shoal.dev/devices\":\"/dev/a\"},\"name\":\"p\",\"namespace\":\"n\"},"
+                  "\"spec\":{\"containers\":[{\"command\":[\"run\"],\"image\":\"i\",\"name\":\"c\","
+                  "\"volumeMounts\":[{\"mountPath\":\"/dev/a\",\"name\":\"h\"},"
+                  "{\"mountPath\":\"/dev/ab\",\"name\":\"shoal-device-h\",\"readOnly\":true},"
+                  "{\"mountPath\":\"/dev/e\",\"name\":\"shoal-device-e\"}]}],\"volumes\":["
+                  "{\"emptyDir\":{},\"name\":\"shoal-device-e\"},"
+                  "{\"hostPath\":{\"path\":\"/dev/sda\"},\"name\":\"shoal-device-h\"},"
+                  "{\"hostPath\":{\"path\":\"/dev/sda\"},\"name\":\"h\"}]}}",
+                  "");
     const struct runtime_container *container = &podspec->pod.containers[0];
     ck_assert(container->mounts_count == 2 && container->host_devices_count == 1);
     ck_assert_str_eq(container->host_devices[0].source, "/dev/sda");
@@ -220,7 +222,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_pod_may_complete_once_all_nodes_support_it, 0, 3);
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
     tcase_add_test(tcase, a_high_ulimit_requires_a_capability);
-    tcase_add_test(tcase, only_listed_host_paths_become_devices);
+    tcase_add_test(tcase, only_marked_host_paths_become_devices);
     tcase_add_loop_test(tcase, files_are_copied_only_from_a_config_volume_to_a_writable_claim, 0,
                         sizeof(copies) / sizeof(copies[0]));
     suite_add_tcase(suite, tcase);

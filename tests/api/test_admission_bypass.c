@@ -511,7 +511,7 @@ static void grant(const char *rule)
 #define ANNOTATED(annotations, spec)                                                               \
     "{'metadata':{'name':'w'},'spec':{'selector':{'matchLabels':{'app':'w'}},'template':{"         \
     "'metadata':{'annotations':{" annotations "},'labels':{'app':'w'}}," spec "}}}"
-#define DEVICES    "'shoal.dev/devices':'/dev/sda'"
+#define DEVICE     SPEC("'volumes':[{'name':'shoal-device-v','hostPath':{'path':'/dev/sda'}}],", "10m")
 #define DISK       SPEC("'volumes':[{'name':'v','hostPath':{'path':'/dev/sda'}}],", "10m")
 #define SYSCTL(id) SPEC("'securityContext':{'sysctls':[{'name':'" id "','value':'1'}]},", "10m")
 
@@ -519,7 +519,7 @@ static const struct {
     const char *workload;
     bool is_privilege, needs_new_agents;
 } settings[] = {
-    {ANNOTATED(DEVICES, DISK), true, true},
+    {ANNOTATED("", DEVICE), true, true},
     {ANNOTATED("", SYSCTL("net.core.somaxconn")), true, true},
     {ANNOTATED("", SYSCTL("net.ipv4.tcp_syncookies")), false, false},
     {ANNOTATED("'shoal.dev/expand-templates':'true'", SMALL), false, true},
@@ -563,12 +563,21 @@ END_TEST
 START_TEST(the_grant_of_a_host_path_does_not_open_its_devices)
 {
     grant_the_disk();
-    if (_i == 0)
-        send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," DISK "}", 201);
-    else
-        send_as(tenant, "POST", DEPLOYMENTS, ANNOTATED("", DISK), 201);
+    send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," DISK "}", 201);
+    send_as(tenant, "POST", PODS, "{'metadata':{'name':'q'}," DEVICE "}", 403);
+    send_as(tenant, "PATCH", PODS "/p", "{" DEVICE "}", 403);
+}
+END_TEST
+
+START_TEST(the_grant_of_a_host_path_does_not_open_a_pod_with_devices)
+{
+    char url[300];
+    grant_the_disk();
+    send_as(NULL, "POST", DEPLOYMENTS, ANNOTATED("", DEVICE), 201);
     const struct identity pod = first_of(PODS);
-    send_as(tenant, "PATCH", pod.url, "{'metadata':{'annotations':{" DEVICES "}}}", 403);
+    (void)snprintf(url, sizeof(url), "%s/exec?command=sh", pod.url);
+    send_as(tenant, "POST", url, NULL, 403);
+    ck_assert_ptr_nonnull(strstr(response.text, "a host device"));
 }
 END_TEST
 
@@ -1117,7 +1126,8 @@ int main(void)
     tcase_add_loop_test(tcase, nobody_changes_the_service_of_the_api, 0, 3);
     tcase_add_loop_test(tcase, a_setting_is_admitted_like_its_equivalent, 0, SETTINGS_COUNT);
     tcase_add_loop_test(tcase, a_setting_waits_for_the_upgrade, 0, SETTINGS_COUNT);
-    tcase_add_loop_test(tcase, the_grant_of_a_host_path_does_not_open_its_devices, 0, 2);
+    tcase_add_test(tcase, the_grant_of_a_host_path_does_not_open_its_devices);
+    tcase_add_test(tcase, the_grant_of_a_host_path_does_not_open_a_pod_with_devices);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/ascii.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/task_template.h"
@@ -168,22 +169,10 @@ static int set_ulimits(struct podspec *podspec, struct runtime_container *contai
     return 0;
 }
 
-static bool is_listed(const char *list, const char *item)
-{
-    for (; *list != '\0'; list += *list == ',') {
-        const size_t length = strcspn(list, ",");
-        if (length == strlen(item) && memcmp(list, item, length) == 0)
-            return true;
-        list += length;
-    }
-    return false;
-}
-
-/* Replaces the listed mounts with devices. The container gets device files of its own, so that it
- * cannot change the owner or the mode of the host's. */
+/* Replaces the mounts of device volumes with devices. The container gets device files of its own,
+ * so that it cannot change the owner or the mode of the host's. */
 static void open_devices(struct podspec *podspec, struct runtime_container *container)
 {
-    const char *list = annotation_of(podspec, MODEL_ANNOTATION_DEVICES);
     const struct model_container *spec = &podspec->spec.containers[0];
     const size_t count = container->mounts_count;
     struct runtime_mount *mounts = arena_alloc(&podspec->arena, count + 1, sizeof(*mounts));
@@ -193,7 +182,7 @@ static void open_devices(struct podspec *podspec, struct runtime_container *cont
         const struct runtime_mount *mount = &container->mounts[i];
         const struct model_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
         if (volume->kind == MODEL_VOLUME_HOST_PATH && mount->sub_path == NULL &&
-            is_listed(list, mount->target))
+            string_has_prefix(volume->name, MODEL_DEVICE_VOLUME_PREFIX))
             devices[container->host_devices_count++] =
                 (struct runtime_file){.source = volume->host_path,
                                       .target = mount->target,

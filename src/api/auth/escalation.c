@@ -242,7 +242,6 @@ static bool changes_node_annotations(struct bytes before, struct bytes after)
                                        MODEL_ANNOTATION_FILES,
                                        MODEL_ANNOTATION_SEED_VOLUMES,
                                        MODEL_ANNOTATION_COPY_FILES,
-                                       MODEL_ANNOTATION_DEVICES,
                                        MODEL_ANNOTATION_ULIMITS,
                                        MODEL_ANNOTATION_EXPAND_TEMPLATES,
                                        MODEL_ANNOTATION_HOSTNAME_TEMPLATE,

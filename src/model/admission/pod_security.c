@@ -276,6 +276,21 @@ static void check_container(struct walk *walk, const json_t *pod_security, const
 
 /* ---- Pods */
 
+static bool is_device_volume(const json_t *volume)
+{
+    const char *name = model_json_text(volume, "name");
+    return json_object_get(volume, "hostPath") != NULL && name != NULL &&
+           string_has_prefix(name, MODEL_DEVICE_VOLUME_PREFIX);
+}
+
+static bool has_device_volume(const json_t *spec)
+{
+    JSON_ARRAY_FOREACH (volume, json_object_get(spec, "volumes"))
+        if (is_device_volume(volume))
+            return true;
+    return false;
+}
+
 static void check_volumes(struct walk *walk, const json_t *spec, const struct model_path *path)
 {
     static const char *const kinds[] = {"name",        "configMap", "csi",
@@ -285,6 +300,8 @@ static void check_volumes(struct walk *walk, const json_t *spec, const struct mo
     json_t *volumes = json_object_get(spec, "volumes");
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const struct model_path *at = MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumes"), i);
+        if (is_device_volume(json_array_get(volumes, i)))
+            violate(walk, RULE_PRIVILEGED, MODEL_PATH_KEY(at, "name"));
         JSON_OBJECT_FOREACH (kind, source, json_array_get(volumes, i)) {
             const struct model_volume_type *type = model_volume_type_find(kind);
             if (type != NULL && type->kind == MODEL_VOLUME_HOST_PATH &&
@@ -325,15 +342,12 @@ static const json_t *pod_annotation(const json_t *pod, const char *key)
     return json_object_get(json_object_get(json_object_get(pod, "metadata"), "annotations"), key);
 }
 
-/* Checks the annotations that open devices, and those with which older manifests select an AppArmor
- * profile. */
+/* Checks the annotations with which older manifests select an AppArmor profile. */
 static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
 {
     static const char prefix[] = "container.apparmor.security.beta.kubernetes.io/";
     const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
     json_t *annotations = json_object_get(json_object_get(pod, "metadata"), "annotations");
-    if (pod_annotation(pod, MODEL_ANNOTATION_DEVICES) != NULL)
-        violate(walk, RULE_PRIVILEGED, MODEL_PATH_MAP_KEY(at, MODEL_ANNOTATION_DEVICES));
     JSON_OBJECT_FOREACH (key, value, annotations) {
         const char *profile = json_string_value(value);
         if (strncmp(key, prefix, sizeof(prefix) - 1) == 0 && profile != NULL &&
@@ -454,7 +468,7 @@ bool model_has_templates(struct bytes canonical)
 bool model_has_devices(struct bytes canonical)
 {
     json_auto_t *root = slice_parse_hollow(canonical, true);
-    return pod_annotation(pod_of(root), MODEL_ANNOTATION_DEVICES) != NULL;
+    return has_device_volume(json_object_get(pod_of(root), "spec"));
 }
 
 bool model_has_unsafe_sysctls(struct bytes canonical)
@@ -486,9 +500,7 @@ bool model_exceeds_grants(struct bytes canonical, const struct model_grants *gra
         buf_append_text(reason, "its pods set an unsafe sysctl, which can affect the whole node");
     else if (privileges != 0)
         buf_printf(reason, "its pods use %s, which gives root access to the node",
-                   pod_annotation(pod, MODEL_ANNOTATION_DEVICES) != NULL
-                       ? "a host device"
-                       : model_privilege_name(privileges));
+                   has_device_volume(spec) ? "a host device" : model_privilege_name(privileges));
     else if (remote != NULL)
         buf_printf(reason,
                    "its pods have an %s volume, which the node mounts as root (claim "

@@ -250,7 +250,6 @@ static const struct known table[] = {
      .expected = "a host name with placeholders, such as \"db-{{.Task.Slot}}\""},
     {MODEL_ANNOTATION_ULIMITS, .fits = is_ulimits,
      .expected = "a list of NAME=SOFT:HARD, such as \"nofile=1024:4096,memlock=-1:-1\""},
-    {.name = MODEL_ANNOTATION_DEVICES},
     {PREFIX "gang", FLAG},
     {MODEL_ANNOTATION_FINISH_REQUESTS, FLAG},
     {MODEL_ANNOTATION_IDLE_CONNECTION, .fits = is_idle_seconds,

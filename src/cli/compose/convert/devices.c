@@ -28,18 +28,16 @@ static void add_device(struct service *service, const json_t *device, const stru
     json_auto_t *from = path_simplify(field_text(device, "source")),
                 *target = path_simplify(field_text(device, "target"));
     const char *permissions = field_text(device, "permissions");
-    const char *listed =
-        json_text(json_object_get(service->pod_annotations, MODEL_ANNOTATION_DEVICES));
     if (!is_device_path(json_text(from)) || !is_device_path(json_text(target))) {
         source_error(service->source, path, "the source and the target must be below /dev");
         return;
     }
+    json_auto_t *name =
+        json_sprintf(MODEL_DEVICE_VOLUME_PREFIX "%s", json_text(target) + strlen("/dev/"));
     volumes_add(
-        service, json_text(target), "hostPath", json_pack("{s:O}", "path", from),
+        service, json_text(name), "hostPath", json_pack("{s:O}", "path", from),
         &(struct mount){.target = json_text(target),
                         .read_only = permissions[0] != '\0' && strchr(permissions, 'w') == NULL});
-    put(service->pod_annotations, MODEL_ANNOTATION_DEVICES,
-        json_sprintf("%s%s%s", listed, listed[0] != '\0' ? "," : "", json_text(target)));
     service->is_exclusive = true;
     source_detail(service->source, path, "the service runs only on a node that has %.80s",
                   json_text(from));

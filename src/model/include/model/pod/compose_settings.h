@@ -15,10 +15,10 @@
 /* Such a template, which replaces the pod's host name. */
 #define MODEL_ANNOTATION_HOSTNAME_TEMPLATE "shoal.dev/hostname-template"
 
-/* Lists the mount paths, separated by commas, at which a hostPath volume below /dev stands for
- * devices that the container may open. In Kubernetes, only a privileged container may, so the
- * annotation needs the same permission. */
-#define MODEL_ANNOTATION_DEVICES "shoal.dev/devices"
+/* A hostPath volume whose name starts with this stands for devices that the container may open. In
+ * Kubernetes, only a privileged container may, so the volume needs the same permission. An
+ * annotation would not do, because the API of version 0.2.0 lets any editor add one to a Pod. */
+#define MODEL_DEVICE_VOLUME_PREFIX "shoal-device-"
 
 /* A pod with this label gets an Event if nothing is mounted at a VOLUME of its image. Its node
  * reports that in the message of the ready container. */
