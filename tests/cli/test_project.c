@@ -167,25 +167,53 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
                    "{name: shop, services: {db: {image: 'db:1', volumes: ['/srv/db:/data'], "
                    "deploy: {placement: {constraints: [%s]}}}}}",
                    hosts[_i].constraint);
-    (void)snprintf(record, sizeof(record), "{\"data\":{\"nodes\":\"%s\"}}", hosts[_i].record);
+    (void)snprintf(
+        record, sizeof(record),
+        "{\"metadata\":{\"annotations\":{\"host-paths.compose.shoal.dev/shop\":\"%s\"}}}",
+        hosts[_i].record);
     (void)snprintf(pods, sizeof(pods), "{\"items\":[%s]}", hosts[_i].pods);
     const struct fake_exchange script[] = {
         ACCEPTED,
         ACCEPTED,
         IMAGE(""),
         NOTHING,
-        {.request = "GET " CORE "configmaps/shop-host-paths", .status = 200, .body = record},
+        {.request = "GET /api/v1/namespaces/default", .status = 200, .body = record},
         {.status = 200, .body = pods},
         {.status = 200, .body = record},
-        {.request = "PATCH " CORE "configmaps/shop-host-paths",
-         .contains = "/srv/db",
-         .status = 403},
+        {.request = "PATCH /api/v1/namespaces/default", .contains = "/srv/db", .status = 422},
     };
     struct fake_run run =
         fake_run_list(script, hosts[_i].is_pinned ? 11 : 9,
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(hosts[_i].is_pinned ? run.out : run.err, hosts[_i].expected);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
+{
+    const struct fake_exchange script[] = {
+        ACCEPTED,
+        ACCEPTED,
+        IMAGE(""),
+        NOTHING,
+        {.status = 403},
+        {.status = 200, .body = "{\"items\":[" POD_ON("m3") "]}"},
+        {.status = 403},
+        {.request = "PATCH /api/v1/namespaces/default", .status = 403},
+        {.status = 422, .body = "{\"kind\":\"Status\",\"message\":\"the next step\"}"},
+    };
+    char text[256];
+    (void)snprintf(text, sizeof(text),
+                   "{name: shop, services: {db: {image: 'db:1', volumes: ['/srv/db:/data'], "
+                   "deploy: {placement: {constraints: [%s]}}}}}",
+                   _i == 0 ? "" : "node.hostname == m3");
+    struct fake_run run =
+        fake_run_list(script, 11 + (size_t)_i,
+                      (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, _i == 0 ? "constraint `node.hostname == m3`" : "the next step");
     fake_run_fini(&run);
 }
 END_TEST
@@ -489,6 +517,7 @@ int main(void)
                         sizeof(origins) / sizeof(origins[0]));
     tcase_add_test(tests, up_asks_before_it_replaces_a_container_that_has_data);
     tcase_add_test(tests, up_needs_an_agent_that_copies_files);
+    tcase_add_loop_test(tests, a_user_who_cannot_record_a_host_directory_names_its_node, 0, 2);
     tcase_add_loop_test(tests, up_keeps_a_service_with_its_host_directory, 0,
                         sizeof(hosts) / sizeof(hosts[0]));
     tcase_add_loop_test(tests, up_pins_an_image_that_has_changed_and_keeps_the_pin, 0,

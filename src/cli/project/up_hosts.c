@@ -18,33 +18,39 @@ struct up_service *up_group_service(const struct up *up, const json_t *index)
 
 /* ---- The record */
 
-static json_t *record_manifest(const struct project *project, const json_t *nodes)
+/* The record is an annotation of the Namespace, which its editors can neither write nor delete. */
+static json_t *record_key(const struct project *project)
 {
-    char name[96];
-    MEM_AUTO char *text = json_dumps(nodes, JSON_SORT_KEYS);
-    (void)snprintf(name, sizeof(name), "%s-host-paths", project->compose->label);
-    for (char *c = name; (c = strchr(c, '_')) != NULL;)
-        *c = '-';
-    return json_pack("{s:s, s:s, s:{s:s}, s:{s:s*}}", "apiVersion", "v1", "kind", "ConfigMap",
-                     "metadata", "name", name, "data", "nodes", text);
+    return json_sprintf("host-paths.compose.shoal.dev/%s", project->compose->label);
 }
 
-/* Gets a new map from paths to the names of nodes, or NULL if there is no record. */
+/* Gets a new map from paths to the names of nodes, or NULL if the user sees no record. */
 static int read_record(const struct project *project, json_t **ret_nodes, struct error *error)
 {
     struct error failure = ERROR_INIT;
-    json_auto_t *manifest = record_manifest(project, NULL), *live = NULL;
-    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
-                     project_name(manifest), &live, &failure) < 0 &&
-        failure.code != ERROR_NOT_FOUND) {
+    json_auto_t *key = record_key(project), *live = NULL;
+    if (resource_get(project->client, &model_kind_namespace, "", project->namespace_name, &live,
+                     &failure) < 0 &&
+        failure.code != ERROR_NOT_FOUND && failure.code != ERROR_DENIED) {
         *error = failure;
         return -1;
     }
-    *ret_nodes = json_loads(field_text(live, "data.nodes"), 0, NULL);
-    if (live == NULL || json_is_object(*ret_nodes))
+    const char *text = project_annotation(live, json_text(key));
+    *ret_nodes = json_loads(text, 0, NULL);
+    if (text[0] == '\0' || json_is_object(*ret_nodes))
         return 0;
-    return error_set(error, ERROR_CORRUPT, "configmap %s does not list the nodes of host paths",
-                     project_name(manifest));
+    return error_set(error, ERROR_CORRUPT, "annotation %s of namespace %s is not a JSON object",
+                     json_text(key), project->namespace_name);
+}
+
+static int write_record(const struct project *project, const json_t *nodes, struct error *error)
+{
+    MEM_AUTO char *text = json_dumps(nodes, JSON_SORT_KEYS);
+    json_auto_t *key = record_key(project);
+    json_auto_t *patch =
+        json_pack("{s:s, s:s, s:{s:s, s:{s:s}}}", "apiVersion", "v1", "kind", "Namespace",
+                  "metadata", "name", project->namespace_name, "annotations", json_text(key), text);
+    return project_write(project, "PATCH", patch, PATCH_MERGE, patch, error);
 }
 
 /* ---- Finding the node */
@@ -189,9 +195,16 @@ int up_hosts_pin(const struct up *up, const json_t *group, const char *node, str
         (void)json_object_set_new(nodes, json_text(path), json_string(node));
     JSON_ARRAY_FOREACH (index, field_at(group, "services"))
         pin_service(up, up_group_service(up, index), group, node);
-    json_auto_t *manifest = record_manifest(&up->project, nodes);
-    if (json_equal(nodes, record))
+    if (json_equal(nodes, record) || write_record(&up->project, nodes, error) == 0)
         return 0;
-    return project_write(&up->project, record != NULL ? "PATCH" : "POST", manifest,
-                         record != NULL ? PATCH_MERGE : "application/json", manifest, error);
+    if (error->code != ERROR_DENIED)
+        return -1;
+    /* A user with the grant of a path may not write the record, but a constraint needs none. */
+    if (find_named_node(up, group) == NULL)
+        return error_set(error, ERROR_DENIED,
+                         "only a cluster administrator can record the node of a host path; add the "
+                         "placement constraint `node.hostname == %s`",
+                         node);
+    *error = ERROR_INIT;
+    return 0;
 }

@@ -1,4 +1,4 @@
-/* Keeps the services that mount paths of a node on that node (docs/adr/0223). A ConfigMap records
+/* Keeps the services that mount paths of a node on that node (docs/adr/0223). The Namespace records
  * the node of each path. Like the data, it outlives `shoal down`. A `group` is an item from
  * compose_project_groups(). Functions return 0, or -1 and set `error`. */
 #ifndef SHOAL_CLI_PROJECT_UP_HOSTS_H
