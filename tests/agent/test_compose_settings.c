@@ -17,7 +17,8 @@
 #define CHECKED "\"annotations\":{\"shoal.dev/image-health-check\":\"true\"},"
 #define COMPOSE "\"labels\":{\"shoal.dev/compose-project\":\"shop\"},"
 
-static struct compose_task task = {.can_complete = true};
+static struct compose_task task = {.data_dir = "/data-dir", .can_complete = true};
+static const char *claim_data = "\"/data-dir/volumes/a/data\""; /* Of the PVC "c", as JSON. */
 static struct error failure; /* Of the last `compose_settings_apply`. */
 
 /* `settings` are the members of the image's "config". */
@@ -36,6 +37,9 @@ static struct podspec *translate(const char *pod, const char *settings)
     struct podspec *podspec =
         podspec_new((struct bytes){(const uint8_t *)pod, strlen(pod)}, &error);
     ck_assert_msg(podspec != NULL, "%s", error.message);
+    if (podspec->claims == NULL)
+        podspec->claims = json_object();
+    (void)json_object_set_new(podspec->claims, "c", json_loads(claim_data, JSON_DECODE_ANY, NULL));
     struct image *image = podspec->images[podspec->images_count++] = MEM_NEW(struct image);
     buf_printf(&text, "{\"rootfs\":{\"type\":\"layers\"},\"config\":{%s}}", settings);
     ck_assert_msg(config_parse(buf_text(&text), text.size_bytes, &image->config, &layers, &error) ==
@@ -183,13 +187,19 @@ END_TEST
 
 static const struct {
     const char *source, *target; /* The annotation's value for /data, and the volume there. */
-    bool gets_files;
+    bool gets_files, fails;
+    const char *claim_data;
 } copies[] = {
-    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", true},
-    {"", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", true},
-    {"host", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false},
-    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\",\"readOnly\":true}", false},
-    {"files", "\"hostPath\":{\"path\":\"/etc\"}", false},
+    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", true, false, NULL},
+    {"", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", true, false, NULL},
+    {"host", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false, false, NULL},
+    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\",\"readOnly\":true}", false, false,
+     NULL},
+    {"files", "\"hostPath\":{\"path\":\"/etc\"}", false, false, NULL},
+    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false, true, "\"/srv\""},
+    {"", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false, false, "\"/srv\""},
+    {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false, true,
+     "{\"nfs\":{\"server\":\"192.0.2.9\",\"path\":\"/x\"}}"},
 };
 
 START_TEST(files_are_copied_only_from_a_config_volume_to_a_writable_claim)
@@ -204,7 +214,10 @@ START_TEST(files_are_copied_only_from_a_config_volume_to_a_writable_claim)
         "data\",\"name\":\"v\"}]}],\"volumes\":[{\"name\":\"v\",%s},{\"configMap\":"
         "{\"name\":\"m\"},\"name\":\"files\"},{\"hostPath\":{\"path\":\"/\"},\"name\":\"host\"}]}}",
         copies[_i].source, copies[_i].target);
+    if (copies[_i].claim_data != NULL)
+        claim_data = copies[_i].claim_data;
     struct podspec *podspec = translate(pod, "");
+    ck_assert_int_eq(failure.code, copies[_i].fails ? ERROR_INVALID : ERROR_NONE);
     const struct runtime_mount *mount = &podspec->containers[0].mounts[0];
     ck_assert(mount->gets_files == copies[_i].gets_files);
     ck_assert((mount->files_dir != NULL) == (_i == 0));

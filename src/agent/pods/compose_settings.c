@@ -10,6 +10,7 @@
 #include "model/pod/task_template.h"
 #include "model/pod/ulimits.h"
 #include "podspec/config_files.h"
+#include "volume/volume.h"
 
 #define TEMPLATES_BYTES_MAX ((size_t)1 << 20) /* For all values of a pod that have templates. */
 
@@ -53,27 +54,38 @@ static const char *files_dir_of(struct podspec *podspec, const char *name)
     return NULL;
 }
 
-/* The node writes as root, so the target must be a PVC that the pod could mount as writable. */
-static void request_copies(struct podspec *podspec, struct runtime_container *container)
+/* The node writes as root, so the target must be a PVC that the pod could mount as writable, and
+ * not a static PersistentVolume, whose files belong to the host or to a server. */
+static int request_copies(struct podspec *podspec, const char *data_dir,
+                          struct runtime_container *container, struct error *error)
 {
     const char *text = model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_COPY_FILES);
     json_auto_t *sources = text != NULL ? json_loads(text, 0, NULL) : NULL;
     const struct model_container *spec = &podspec->spec.containers[0];
     if (sources == NULL)
-        return;
+        return 0;
     struct runtime_mount *mounts =
         arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
     for (size_t i = 0; i < spec->mounts_count; i++) {
         const struct model_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
         const char *source = json_string_value(json_object_get(sources, spec->mounts[i].path));
         mounts[i] = container->mounts[i];
-        if (source == NULL || volume->read_only ||
-            !podspec->pod.volumes[spec->mounts[i].volume].persistent)
+        if (source == NULL || volume->read_only || volume->kind != MODEL_VOLUME_CLAIM)
             continue;
-        mounts[i].files_dir = files_dir_of(podspec, source);
-        mounts[i].gets_files = mounts[i].files_dir != NULL || source[0] == '\0';
+        const struct runtime_volume *target = &podspec->pod.volumes[spec->mounts[i].volume];
+        if (target->persistent && volume_is_data_path(data_dir, target->host_path)) {
+            mounts[i].files_dir = files_dir_of(podspec, source);
+            mounts[i].gets_files = mounts[i].files_dir != NULL || source[0] == '\0';
+        } else if (source[0] != '\0') {
+            return error_set(
+                error, ERROR_INVALID,
+                "cannot copy files to %.100s: PVC %s is bound to a static or remote "
+                "PersistentVolume; mount the directory read-only, or use a named volume",
+                spec->mounts[i].path, volume->claim);
+        }
     }
     container->mounts = mounts;
+    return 0;
 }
 
 static const char *annotation_of(const struct podspec *podspec, const char *key)
@@ -203,7 +215,8 @@ int compose_settings_apply(struct podspec *podspec, const struct compose_task *t
     if (is_enabled(podspec, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK) && check->command.count > 0 &&
         container->readiness_probe.action.kind == RUNTIME_ACTION_NONE)
         container->readiness_probe = probe_of(check);
-    request_copies(podspec, container);
+    if (request_copies(podspec, task->data_dir, container, error) < 0)
+        return -1;
     if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) && task->can_complete &&
         podspec->pod.restart_policy == RUNTIME_RESTART_ALWAYS)
         podspec->pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;

@@ -313,7 +313,8 @@ static int apply_compose_settings(struct agent *agent, struct agent_pod *pod,
                                   struct podspec *podspec, struct error *error)
 {
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod->uid);
-    struct compose_task task = {.can_complete =
+    struct compose_task task = {.data_dir = agent->options->data_dir,
+                                .can_complete =
                                     core_all_support(agent->core, CORE_FEATURE_DOCKER_DEFAULTS)};
     struct model_key key;
     if (assignment != NULL && model_workload_key(assignment->workload_key, &key)) {
