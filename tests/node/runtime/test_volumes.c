@@ -599,6 +599,11 @@ static const struct copy_step copy_histories[][4] = {
     /* The files belong to the user, also if root has started first. */
     {{"a", "worker", NULL, "d/f=1", "echo 2 >>d/f && chown -R 77:78 d .shoal-files && "}},
     {{"a", "", NULL, "d/f=1", ""}, {"b", "worker", NULL, "d/f=1", "echo 2 >>d/f && rm d/f && "}},
+    /* An index with too many files is ignored. */
+    {{"a", "", NULL, "f=1",
+      ": >1 && { echo '{\"versions\":{},\"files\":{'; i=0; while test $i -lt 1024; do i=$((i+1)); "
+      "echo \"\\\"$i\\\":1,\"; done; echo '\"f\":1}}'; } >.shoal-files/index && "},
+     {"a", "", NULL, "f=2", IS("f", "2") "test -e 1 && "}},
     /* Links and a forged index lead nowhere outside the volume. */
     {{"a", "", NULL, "d/f=1 g=1",
       "rm -r d g && mkdir outside && ln -s ../outside d && ln -s ../outside/victim g && echo "

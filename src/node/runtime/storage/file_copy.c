@@ -26,6 +26,7 @@
 #define COPY_REPLACED_NAME  "replaced"
 #define COPY_FILE_BYTES_MAX ((size_t)1 << 20) /* The limit of a ConfigMap. */
 #define COPY_DEPTH_MAX      256
+#define COPY_FILES_MAX      1024 /* Each costs syncs on the thread that all pods share. */
 
 struct copying {
     const struct file_copy *copy;
@@ -98,6 +99,7 @@ static json_t *read_index(int volume_fd)
     fd_auto_t fd = root_open(volume_fd, FILE_COPY_STATE_NAME "/" COPY_INDEX_NAME, true);
     json_t *index = read_regular(fd, &text) ? json_loads(buf_text(&text), 0, NULL) : NULL;
     if (json_is_object(json_object_get(index, "files")) &&
+        json_object_size(json_object_get(index, "files")) <= COPY_FILES_MAX &&
         json_is_object(json_object_get(index, "versions")))
         return index;
     json_decref(index);
@@ -258,6 +260,13 @@ static void hand_over(const struct copying *copying, const char *path)
 
 /* ---- The whole */
 
+static int check_canceled(const struct copying *copying, struct error *error)
+{
+    return atomic_load(copying->copy->seed.is_canceled)
+               ? error_set(error, ERROR_UNAVAILABLE, "the pod was stopped")
+               : 0;
+}
+
 /* Deletions come first, because a file may take the place of a directory, and vice versa. */
 static int apply_changes(const struct copying *copying, bool is_new_writer, struct error *error)
 {
@@ -266,11 +275,15 @@ static int apply_changes(const struct copying *copying, bool is_new_writer, stru
         if (strncmp(path, copying->prefix, strlen(copying->prefix)) != 0 ||
             json_object_get(copying->wanted, path) != NULL)
             continue;
+        if (check_canceled(copying, error) < 0)
+            return -1;
         if (delete_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot delete %.200s", path);
         (void)json_object_del(copying->files, path);
     }
     JSON_OBJECT_FOREACH (path, hash, copying->wanted) {
+        if (check_canceled(copying, error) < 0)
+            return -1;
         if (!json_equal(hash, json_object_get(earlier, path)) && write_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot write %.200s", path);
         if (is_new_writer)
@@ -327,6 +340,9 @@ int file_copy_run(const struct file_copy *copy, struct error *error)
     if (copy->files_dir[0] != '\0' &&
         list_wanted(copy->files_dir, buf_text(&prefix), 0, wanted) < 0)
         return error_set(error, ERROR_IO, "cannot read the files in %s", copy->files_dir);
+    if (json_object_size(wanted) > COPY_FILES_MAX)
+        return error_set(error, ERROR_LIMIT, "cannot copy more than %d files into a volume",
+                         COPY_FILES_MAX);
     fd_auto_t volume_fd = open(copy->seed.volume_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (volume_fd < 0)
         return error_set_errno(error, errno, "%s", copy->seed.volume_dir);
