@@ -270,7 +270,7 @@ END_TEST
 
 START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
 {
-    static const struct fake_exchange script[] = {
+    const struct fake_exchange script[] = {
         ACCEPTED,
         ACCEPTED,
         IMAGE(""),
@@ -279,7 +279,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
         NOTHING,
         NOTHING,
         {.request = "POST " CORE "pods",
-         .contains = "\"readinessGates\"",
+         .contains = _i == 0 ? "\"readinessGates\"" : "\"compose.shoal.dev/one-off\":\"true\"",
          .status = 201,
          .body = "{" METADATA "\"tool-run-x\"}}"},
     };
@@ -522,7 +522,7 @@ int main(void)
                         sizeof(hosts) / sizeof(hosts[0]));
     tcase_add_loop_test(tests, up_pins_an_image_that_has_changed_and_keeps_the_pin, 0,
                         sizeof(pulls) / sizeof(pulls[0]));
-    tcase_add_test(tests, run_creates_only_a_pod_that_gets_no_traffic);
+    tcase_add_loop_test(tests, run_creates_only_a_pod_that_gets_no_traffic, 0, 2);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
     tcase_add_test(tests, a_repeated_down_keeps_policies_while_pods_terminate);

@@ -5,6 +5,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "services_internal.h"
 #include "store/assignments.h"
@@ -63,7 +64,8 @@ bool services_pod_selected(const struct entry *entry, const struct pod_template 
         if (is_label(pod_template->spec.index_label, pair->key) && strcmp(pair->value, index) != 0)
             return false;
     }
-    return services_template_selected(entry, pod_template);
+    return services_template_selected(entry, pod_template) &&
+           model_pairs_get(&pod_template->spec.labels, MODEL_LABEL_COMPOSE_ONE_OFF) == NULL;
 }
 
 bool services_template_selected(const struct entry *entry, const struct pod_template *pod_template)

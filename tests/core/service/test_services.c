@@ -25,6 +25,9 @@ static const char *const bodies[] = {
     "\"default\"},\"spec\":{\"template\":{\"metadata\":{\"labels\":{\"app\":\"web\",\"v\":\"2\"}},"
     "\"spec\":{\"subdomain\":\"web\",\"containers\":[{\"name\":\"a\",\"ports\":[{\"containerPort\":"
     "9090,\"name\":\"http\"}]}]}}}}",
+    "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"labels\":{\"app\":\"web\","
+    "\"compose.shoal.dev/one-off\":\"true\"},\"name\":\"run\",\"namespace\":\"default\"},"
+    "\"spec\":{\"containers\":[{\"name\":\"a\"}]}}",
 };
 
 static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)
@@ -125,6 +128,18 @@ static const char *tell_of(struct world *world, const char *name)
     const struct service *service = services_find(look(world), "default", name);
     return service != NULL ? tell(service) : "none";
 }
+
+START_TEST(a_one_off_pod_is_no_endpoint)
+{
+    struct world world = begin();
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, false);
+    put_pod(&world, 2, 3, WIRE_ASSIGNMENT_STATE_RUNNING, false);
+    put_service(&world, "web", 1, 1,
+                "'selector':{'app':'web'},'ports':[{'port':80,'targetPort':80}]");
+    ck_assert_str_eq(tell_of(&world, "web"), "1:80");
+    end(&world);
+}
+END_TEST
 
 START_TEST(endpoints_follow_pods)
 {
@@ -637,6 +652,7 @@ int main(void)
 {
     Suite *suite = suite_create("core/service/services");
     TCase *tcase = tcase_create("services");
+    tcase_add_test(tcase, a_one_off_pod_is_no_endpoint);
     tcase_add_test(tcase, endpoints_follow_pods);
     tcase_add_test(tcase, the_last_endpoint_serves_until_it_is_gone);
     tcase_add_test(tcase, selectors_distinguish_versions);

@@ -20,6 +20,9 @@
  * annotation would not do, because the API of version 0.2.0 lets any editor add one to a Pod. */
 #define MODEL_DEVICE_VOLUME_PREFIX "shoal-device-"
 
+/* No Service selects a pod with this label, although it has the labels of a service. */
+#define MODEL_LABEL_COMPOSE_ONE_OFF "compose.shoal.dev/one-off"
+
 /* A pod with this label gets an Event if nothing is mounted at a VOLUME of its image. Its node
  * reports that in the message of the ready container. */
 #define MODEL_LABEL_COMPOSE_PROJECT   "shoal.dev/compose-project"
