@@ -518,6 +518,16 @@ START_TEST(a_selected_node_that_does_not_exist_is_ignored)
 }
 END_TEST
 
+START_TEST(a_selected_node_under_disk_pressure_takes_no_pod)
+{
+    const struct event pressure = {.kind = EVENT_PRESSURE, .payload = {(const uint8_t *)"full", 4}};
+    cluster_step(&c, 1, &pressure);
+    put_member('a', "'volume.kubernetes.io/selected-node':'p1'");
+    run_pods(1, "a", "");
+    ck_assert_uint_eq(peers_with_pods() & 2, 0);
+}
+END_TEST
+
 static void note_companion(void *context, const char *pvc_key)
 {
     *(unsigned *)context |= 1U << (pvc_key[strlen(pvc_key) - 1] - 'a');
@@ -564,6 +574,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_group_waits_for_its_first_claim_and_follows_its_selected_node, 0,
                         PEERS);
     tcase_add_test(tcase, a_selected_node_that_does_not_exist_is_ignored);
+    tcase_add_test(tcase, a_selected_node_under_disk_pressure_takes_no_pod);
     tcase_add_test(tcase, only_claims_that_list_each_other_move_together);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
