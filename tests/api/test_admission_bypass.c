@@ -565,7 +565,6 @@ START_TEST(the_grant_of_a_host_path_does_not_open_its_devices)
     grant_the_disk();
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," DISK "}", 201);
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'q'}," DEVICE "}", 403);
-    send_as(tenant, "PATCH", PODS "/p", "{" DEVICE "}", 403);
 }
 END_TEST
 

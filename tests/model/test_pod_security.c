@@ -236,6 +236,9 @@ START_TEST(a_workload_lists_its_privileges)
          {"capabilities"}},
         {"containers: [{name: c, image: a}], volumes: [{name: v, hostPath: {path: /}}]",
          {"hostPath"}},
+        {"containers: [{name: c, image: a}], "
+         "volumes: [{name: shoal-device-v, hostPath: {path: /dev/sda}}]",
+         {"hostPath", "privileged", "capabilities", "seccomp"}},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct buf text = BUF_INIT;
