@@ -122,8 +122,9 @@ static int list_directories(struct storage *storage, const char *path)
 static int run(struct storage *storage, char **arguments)
 {
     struct repository *repository = NULL;
-    const struct repository_options options = {arguments[0], getenv("RESTIC_PASSWORD"),
-                                               strcmp(arguments[1], "backup") == 0};
+    const struct repository_options options = {.path = arguments[0],
+                                               .password = getenv("RESTIC_PASSWORD"),
+                                               .may_create = strcmp(arguments[1], "backup") == 0};
     if (strcmp(arguments[1], "directories") == 0)
         return list_directories(storage, arguments[0]);
     if (repository_open(storage, &options, &repository, &error) < 0)
