@@ -222,6 +222,19 @@ START_TEST(replacing_the_template_needs_no_review)
 }
 END_TEST
 
+START_TEST(a_json_patch_replaces_the_template_only_if_its_url_says_so)
+{
+    static const char headers[] = "Content-Type: application/json-patch+json\r\n";
+    static const char patch[] = "[{'op':'replace','path':'/spec/template/spec','value':{"
+                                "'hostPID':true," CONTAINER("main", "") "}}]";
+    call(tenant, "", "POST", DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("extra", "")), 201);
+    call(owner, headers, "PATCH", WEB "?fieldManager=shoal", patch, 403);
+    call(tenant, headers, "PATCH", WEB "?replacesTemplate=true", patch, 403);
+    call(owner, headers, "PATCH", WEB "?replacesTemplate=true", patch, 200);
+    ck_assert_str_eq(authors(), "");
+}
+END_TEST
+
 START_TEST(only_those_who_shape_the_pods_are_authors)
 {
     char borrowed[2048];
@@ -328,6 +341,7 @@ int main(void)
     tcase_add_loop_test(tcase, no_body_is_a_review, 0, 2 * COUNT(removals));
     tcase_add_test(tcase, a_review_covers_only_the_template_that_it_names);
     tcase_add_loop_test(tcase, a_rollback_brings_the_authors_back, 0, 2);
+    tcase_add_test(tcase, a_json_patch_replaces_the_template_only_if_its_url_says_so);
     tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
     tcase_add_test(tcase, a_grant_allows_exactly_what_it_names);
     tcase_add_test(tcase, a_tenant_can_neither_grant_nor_borrow);

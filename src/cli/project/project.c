@@ -191,17 +191,17 @@ int project_write(const struct project *project, const char *method, const json_
     return project_write_as(project, NULL, method, object, content_type, body, error);
 }
 
-int project_write_as(const struct project *project, const char *manager, const char *method,
+int project_write_as(const struct project *project, const char *query, const char *method,
                      const json_t *object, const char *content_type, const json_t *body,
                      struct error *error)
 {
     buf_auto_t path = BUF_INIT;
     resource_path(project_kind(object), project->namespace_name,
                   strcmp(method, "POST") != 0 ? project_name(object) : NULL, &path);
-    if (manager != NULL)
-        buf_printf(&path, "?fieldManager=%s", manager);
+    if (query != NULL)
+        buf_printf(&path, "?%s", query);
     if (project->writes_as_editor)
-        buf_printf(&path, "%casEditorOf=%s", manager != NULL ? '&' : '?', project->namespace_name);
+        buf_printf(&path, "%casEditorOf=%s", query != NULL ? '&' : '?', project->namespace_name);
     const struct client_request request = {
         .method = method, .path = buf_text(&path), .content_type = content_type, .json = body};
     return project->is_dry_run ? 0 : client_call(project->client, &request, NULL, error);

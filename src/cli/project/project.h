@@ -59,8 +59,8 @@ int project_list_pods(const struct project *project, json_t **ret_pods, struct e
 /* Sends `body` to the object's path, or for a POST to its collection. Does nothing in a dry run. */
 int project_write(const struct project *project, const char *method, const json_t *object,
                   const char *content_type, const json_t *body, struct error *error);
-/* Like project_write(), but records `manager` as the field manager, unless it is NULL. */
-int project_write_as(const struct project *project, const char *manager, const char *method,
+/* Like project_write(), but adds the parameters in `query` to the URL, unless it is NULL. */
+int project_write_as(const struct project *project, const char *query, const char *method,
                      const json_t *object, const char *content_type, const json_t *body,
                      struct error *error);
 /* Deletes a listed object without a message, unless it is gone or was replaced. */

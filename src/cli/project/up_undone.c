@@ -66,7 +66,8 @@ int up_replace_template(const struct project *project, const json_t *manifest, s
     const char *key = project_kind(manifest)->has_indirect_pods ? "jobTemplate" : "template";
     json_auto_t *patch = json_pack("[{s:s, s:s+, s:O?}]", "op", "replace", "path", "/spec/", key,
                                    "value", json_object_get(field_at(manifest, "spec"), key));
-    return project_write_as(project, UP_MANAGER, "PATCH", manifest, PATCH_JSON, patch, error);
+    return project_write_as(project, "fieldManager=" UP_MANAGER "&replacesTemplate=true", "PATCH",
+                            manifest, PATCH_JSON, patch, error);
 }
 
 /* Replaces `*live` with the current workload, or with NULL if there is none. */
