@@ -92,6 +92,7 @@ START_TEST(a_pod_is_reached_from_its_node)
     ck_assert(can_connect(&rig_pod(&rig, 1)->status.ip, 8080));
     char text[INET_ADDRSTRLEN + 8];
     inet_ntop(AF_INET, rig_pod(&rig, 1)->status.ip.ip + 12, text, sizeof(text));
+    rig_wait_log(&rig, 1, "\tpod\n"); /* The shim may not have read it yet. */
     char *log = rig_log(&rig, 1, NULL);
     strcat(text, "\n");
     ck_assert_int_eq(strncmp(log, text, strlen(text)), 0);
