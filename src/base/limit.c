@@ -32,7 +32,7 @@ static const struct limit_info infos[LIMITS_COUNT] = {
     [LIMIT_DELETION_RANGES] = {"deletion_ranges", "DeletionRangeLimit", "records of old deletions",
                                "erase the state of long-absent nodes before they rejoin"},
     [LIMIT_SET_ASIDE] = {"set_aside", "SetAsideLimit", "objects set aside",
-                         "run `shoal set-aside discard`"},
+                         "run `shoal admin set-aside discard`"},
     [LIMIT_CREDENTIALS] = {"credentials", "CredentialLimit", "credentials",
                            "revoke unused credentials"},
     [LIMIT_NAMESPACE_NODE_PORTS] = {"namespace_node_ports", "NodePortLimit",

@@ -111,77 +111,90 @@ int cli_unknown_command(struct cli *cli, const char *name)
     else if (nearest.best != NULL)
         buf_printf(&text, "; did you mean '%s'?", nearest.best);
     else
-        buf_append_text(&text, " (see 'shoal help')");
+        buf_append_text(&text, " (see 'shoal help all')");
     print_error(cli, buf_text(&text));
     return CLI_USAGE;
 }
 
 /* ---- Command lookup */
 
-struct command_search {
-    char *const *words;
-    size_t words_count;
-    const struct cli_command *best;
-    size_t best_words;      /* Number of words in the name of `best`. */
-    struct buf subcommands; /* Subcommands of the group named by the first word. */
-};
-
-static size_t count_matching(const struct command_search *search, const char *name)
+const char *cli_name_in_group(const char *name, const char *group)
 {
-    size_t words = 0;
-    while (*name != '\0') {
-        size_t length = strcspn(name, " ");
-        if (words >= search->words_count || strlen(search->words[words]) != length ||
-            strncmp(search->words[words], name, length) != 0)
-            return 0;
-        words++;
-        name += length + (name[length] == ' ');
-    }
-    return words;
+    const size_t length = strlen(group);
+    if (length == 0)
+        return name;
+    return strncmp(name, group, length) == 0 && name[length] == ' ' ? name + length + 1 : NULL;
 }
+
+struct command_search {
+    const char *name;
+    const struct cli_command *command;
+    struct buf *subcommands;
+};
 
 static bool match_command(void *context, const char *heading, const struct cli_command *command)
 {
     (void)heading;
     struct command_search *search = context;
-    size_t words = count_matching(search, command->name);
-    if (words == 0 && command->alias != NULL)
-        words = count_matching(search, command->alias);
-    size_t first = strcspn(command->name, " ");
-    if (words > search->best_words) {
-        search->best = command;
-        search->best_words = words;
-    }
-    if (command->name[first] == ' ' && strlen(search->words[0]) == first &&
-        strncmp(command->name, search->words[0], first) == 0)
-        buf_printf(&search->subcommands, "%s%s", search->subcommands.size_bytes > 0 ? ", " : "",
-                   command->name + first + 1);
+    const char *rest = cli_name_in_group(command->name, search->name);
+    if (strcmp(command->name, search->name) == 0)
+        search->command = command;
+    if (rest != NULL && search->name[0] != '\0')
+        buf_printf(search->subcommands, "%s%s", search->subcommands->size_bytes > 0 ? ", " : "",
+                   rest);
     return true;
 }
 
-/* Prints an error and returns NULL if no command matches. */
-static const struct cli_command *find_command(struct cli *cli, const struct cli_arguments *before,
-                                              size_t *ret_words)
+const struct cli_command *cli_find_command(const struct cli *cli, const char *name,
+                                           struct buf *subcommands)
 {
-    struct command_search search = {.words = before->operands,
-                                    .words_count = before->operands_count};
+    struct command_search search = {.name = name, .subcommands = subcommands};
+    buf_clear(subcommands);
     cli_each_command(cli, match_command, &search);
-    *ret_words = search.best_words;
-    if (search.best == NULL && search.subcommands.size_bytes > 0 &&
-        (search.words_count < 2 || search.words[1][0] == '-')) {
-        struct error error = ERROR_INIT;
-        (void)error_set(&error, ERROR_INVALID, "specify a subcommand: shoal %s %s", search.words[0],
-                        buf_text(&search.subcommands));
-        (void)cli_fail(cli, &error);
-    } else if (search.best == NULL) {
-        buf_auto_t name = BUF_INIT;
-        buf_append_text(&name, search.words[0]);
-        if (search.subcommands.size_bytes > 0)
-            buf_printf(&name, " %s", search.words[1]);
-        (void)cli_unknown_command(cli, buf_text(&name));
+    return search.command;
+}
+
+/* What the first words of a command line name. */
+struct command_match {
+    const struct cli_command *command; /* The command with the longest name, or NULL. */
+    size_t command_words;              /* Number of words in its name. */
+    struct buf name;                   /* The words that were tried. */
+    struct buf subcommands;            /* Not empty if `name` is a group. */
+    bool asks_for_help;                /* `name` is followed by --help. */
+};
+
+static void match_words(const struct cli *cli, char *const *words, size_t words_count,
+                        struct command_match *match)
+{
+    for (size_t i = 0; i < words_count && (i == 0 || match->subcommands.size_bytes > 0); i++) {
+        if (i > 0 && words[i][0] == '-') {
+            match->asks_for_help = strcmp(words[i], "--help") == 0 || strcmp(words[i], "-h") == 0;
+            return;
+        }
+        buf_printf(&match->name, "%s%s", i > 0 ? " " : "", words[i]);
+        const struct cli_command *command =
+            cli_find_command(cli, buf_text(&match->name), &match->subcommands);
+        if (command != NULL) {
+            match->command = command;
+            match->command_words = i + 1;
+        }
     }
-    buf_fini(&search.subcommands);
-    return search.best;
+}
+
+/* Responds to words that name a group or nothing. Returns the exit code. */
+static int report_no_command(struct cli *cli, const struct command_match *match, bool wants_help)
+{
+    struct error error = ERROR_INIT;
+    if (match->subcommands.size_bytes == 0)
+        return cli_unknown_command(cli, buf_text(&match->name));
+    if (wants_help || match->asks_for_help) {
+        help_group(cli, buf_text(&match->name));
+        return CLI_OK;
+    }
+    (void)error_set(&error, ERROR_INVALID, "specify a subcommand: shoal %s %s",
+                    buf_text(&match->name), buf_text(&match->subcommands));
+    (void)cli_fail(cli, &error);
+    return CLI_USAGE;
 }
 
 /* ---- Dispatch */
@@ -233,6 +246,23 @@ static int run_command(struct cli *cli, const struct cli_command *command,
     return code == CLI_OK ? command->run(cli, &arguments) : code;
 }
 
+static int run_words(struct cli *cli, const struct cli_arguments *before)
+{
+    struct command_match match = {.name = BUF_INIT, .subcommands = BUF_INIT};
+    match_words(cli, before->operands, before->operands_count, &match);
+    int code = CLI_OK;
+    if (match.command == NULL) {
+        code = report_no_command(cli, &match, cli_flag(before, "help", false));
+    } else {
+        const size_t skipped = match.command_words - 1; /* The last word serves as argv[0]. */
+        code = run_command(cli, match.command, before, (int)(before->operands_count - skipped),
+                           before->operands + skipped);
+    }
+    buf_fini(&match.name);
+    buf_fini(&match.subcommands);
+    return code;
+}
+
 static int run(struct cli *cli, int argc, char **argv)
 {
     static const struct cli_option others[] = {
@@ -242,7 +272,6 @@ static int run(struct cli *cli, int argc, char **argv)
     };
     struct cli_arguments before;
     struct error error = ERROR_INIT;
-    size_t words = 0;
     arguments_init(&before, &command_help);
     arguments_register(&before, cli_options_remote);
     arguments_register(&before, cli_options_help);
@@ -260,12 +289,7 @@ static int run(struct cli *cli, int argc, char **argv)
         help_overview(cli, requested ? cli->io.out : cli->io.err);
         return requested ? CLI_OK : CLI_USAGE;
     }
-    const struct cli_command *command = find_command(cli, &before, &words);
-    if (command == NULL)
-        return CLI_USAGE;
-    /* The last word of the command name serves as argv[0]. */
-    char **rest = before.operands + words - 1;
-    return run_command(cli, command, &before, (int)(before.operands_count - words) + 1, rest);
+    return run_words(cli, &before);
 }
 
 int cli_main(const struct cli_program *program, const struct cli_io *io, int argc, char **argv)

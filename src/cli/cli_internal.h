@@ -23,16 +23,23 @@ struct cli {
 /* ---- cli.c */
 extern const struct cli_option cli_options_remote[]; /* Accepted by every remote command. */
 extern const struct cli_option cli_options_help[];   /* Accepted by every command. */
-/* `heading` is the title of the command's group in `shoal help`. */
+/* `heading` is the title of the command's group in `shoal help all`. */
 typedef bool (*cli_command_visit)(void *context, const char *heading,
                                   const struct cli_command *command);
-/* Visits all commands in the order of `shoal help`. The callback returns false to stop. */
+/* Visits all commands in the order of `shoal help all`. The callback returns false to stop. */
 void cli_each_command(const struct cli *cli, cli_command_visit visit, void *context);
+
+/* Returns the command called `name`, or NULL. Sets `subcommands` to a list such as "add, remove" if
+ * `name` is a group, which means that longer names start with it, and otherwise to "". */
+const struct cli_command *cli_find_command(const struct cli *cli, const char *name,
+                                           struct buf *subcommands);
+/* Returns the words of `name` that follow `group`, or NULL. Every name is in the group "". */
+const char *cli_name_in_group(const char *name, const char *group);
 
 /* Reports an unknown command and returns CLI_USAGE. */
 int cli_unknown_command(struct cli *cli, const char *name);
 
-/* Returns a hint about the Shoal equivalent of another tool's command, or NULL if there is none. */
+/* Returns what to use instead of a former command or another tool's, or NULL. */
 const char *cli_command_hint(const char *word);
 
 /* ---- connect.c */
@@ -55,6 +62,7 @@ bool cli_default_kubeconfig(const struct cli *cli, struct buf *paths);
 
 /* ---- help.c */
 void help_overview(const struct cli *cli, FILE *out);
+void help_group(const struct cli *cli, const char *group);
 void help_command(const struct cli *cli, const struct cli_command *command, FILE *out);
 
 #endif

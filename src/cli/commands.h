@@ -1,8 +1,11 @@
-/* The client commands, in the order of `shoal help`. */
+/* The client commands, in the order of `shoal help all`. */
 #ifndef SHOAL_CLI_COMMANDS_H
 #define SHOAL_CLI_COMMANDS_H
 
 #include "cli/command.h"
+
+/* The commands that `shoal help admin` lists. */
+#define CLI_HEADING_ADMIN "Internals and rare recovery"
 
 /* COMMAND(name) stands for the `struct cli_command` that is called command_name. */
 /* clang-format off */
@@ -15,7 +18,6 @@
     HEADING("Objects") \
         COMMAND(apply) \
         COMMAND(diff) \
-        COMMAND(plan) \
         COMMAND(create) \
         COMMAND(expose) \
         COMMAND(get) \
@@ -26,7 +28,6 @@
         COMMAND(annotate) \
         COMMAND(delete) \
         COMMAND(wait) \
-        COMMAND(history) \
         COMMAND(explain) \
         COMMAND(api_resources) \
     HEADING("Workloads") \
@@ -40,10 +41,7 @@
         COMMAND(rollout_resume) \
         COMMAND(rollout_history) \
         COMMAND(rollout_undo) \
-    HEADING("Pipelines") \
         COMMAND(pipeline_run) \
-        COMMAND(pipeline_list) \
-        COMMAND(pipeline_logs) \
     HEADING("Pods") \
         COMMAND(logs) \
         COMMAND(exec) \
@@ -58,13 +56,6 @@
         COMMAND(top) \
         COMMAND(dashboard) \
         COMMAND(net_check) \
-        COMMAND(quarantine_list) \
-        COMMAND(quarantine_release) \
-        COMMAND(set_aside_list) \
-        COMMAND(set_aside_restore) \
-        COMMAND(set_aside_discard) \
-        COMMAND(gossip_status) \
-        COMMAND(gossip_trace) \
     HEADING("Images and volumes") \
         COMMAND(image_build) \
         COMMAND(image_load) \
@@ -105,8 +96,6 @@
         COMMAND(backup_verify) \
         COMMAND(backup_disable) \
         COMMAND(restore) \
-        COMMAND(state_save) \
-        COMMAND(state_restore) \
     HEADING("Access and keys") \
         COMMAND(login) \
         COMMAND(kubeconfig) \
@@ -120,13 +109,30 @@
         COMMAND(key_rotate) \
         COMMAND(key_retire) \
         COMMAND(key_revoke) \
-        COMMAND(lease_list) \
-        COMMAND(lease_show) \
-        COMMAND(lease_reset) \
     HEADING("Other") \
         COMMAND(help) \
         COMMAND(completion) \
-        COMMAND(version)
+        COMMAND(version) \
+    HEADING(CLI_HEADING_ADMIN) \
+        COMMAND(history) \
+        COMMAND(quarantine_list) \
+        COMMAND(quarantine_release) \
+        COMMAND(set_aside_list) \
+        COMMAND(set_aside_restore) \
+        COMMAND(set_aside_discard) \
+        COMMAND(state_save) \
+        COMMAND(state_restore) \
+        COMMAND(gossip_status) \
+        COMMAND(gossip_trace) \
+        COMMAND(lease_list) \
+        COMMAND(lease_reset)
+
+/* The commands of `shoal --help`: those of the README in its order, then those for a first look at
+ * a problem. It must fit on one screen. */
+#define CLI_FIRST_COMMANDS(COMMAND) \
+    COMMAND(node_add) COMMAND(create) COMMAND(expose) COMMAND(rollout_status) COMMAND(up) \
+    COMMAND(rollback) COMMAND(down) COMMAND(apply) COMMAND(status) COMMAND(get) COMMAND(logs) \
+    COMMAND(exec) COMMAND(why)
 /* clang-format on */
 
 #define CLI_SKIP_HEADING(title)

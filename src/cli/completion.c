@@ -12,7 +12,7 @@ struct writer {
     const struct cli *cli;
     FILE *out;
     const char *group; /* The group whose subcommands are being collected. */
-    struct buf seen;   /* Groups already written. */
+    struct buf seen;   /* The words or groups already written. */
 };
 
 static void words_of_option(FILE *out, const struct cli_option *options)
@@ -27,23 +27,32 @@ static void words_of_kinds(FILE *out)
         (void)fprintf(out, "%s ", model_kind_info((enum model_kind)kind)->plural);
 }
 
-static bool first_word(void *context, const char *heading, const struct cli_command *command)
+/* Returns true the first time that it gets this prefix of `text`. */
+static bool is_new(struct writer *writer, const char *text, size_t length)
 {
-    (void)heading;
-    struct writer *writer = context;
-    buf_auto_t word = BUF_INIT;
-    buf_printf(&word, " %.*s ", (int)strcspn(command->name, " "), command->name);
-    if (strstr(buf_text(&writer->seen), buf_text(&word)) == NULL) {
-        buf_append_text(&writer->seen, buf_text(&word));
-        (void)fprintf(writer->out, "%s", buf_text(&word) + 1);
-    }
+    buf_auto_t mark = BUF_INIT;
+    buf_printf(&mark, "<%.*s>", (int)length, text);
+    if (strstr(buf_text(&writer->seen), buf_text(&mark)) != NULL)
+        return false;
+    buf_append_text(&writer->seen, buf_text(&mark));
     return true;
 }
 
-static void all_first_words(const struct cli *cli, FILE *out)
+static bool next_word(void *context, const char *heading, const struct cli_command *command)
 {
-    struct writer writer = {.cli = cli, .out = out};
-    cli_each_command(cli, first_word, &writer);
+    (void)heading;
+    struct writer *writer = context;
+    const char *rest = cli_name_in_group(command->name, writer->group);
+    if (rest != NULL && is_new(writer, rest, strcspn(rest, " ")))
+        (void)fprintf(writer->out, "%.*s ", (int)strcspn(rest, " "), rest);
+    return true;
+}
+
+/* Writes the words that can follow `group`, or the first words of all commands for "". */
+static void words_of_group(const struct cli *cli, FILE *out, const char *group)
+{
+    struct writer writer = {.cli = cli, .out = out, .group = group};
+    cli_each_command(cli, next_word, &writer);
     buf_fini(&writer.seen);
 }
 
@@ -79,7 +88,7 @@ static void bash_operands(const struct writer *writer, const struct cli_command 
     if (command->operands == CLI_OPERANDS_KINDS)
         words_of_kinds(out);
     else if (command->operands == CLI_OPERANDS_COMMANDS)
-        all_first_words(writer->cli, out);
+        words_of_group(writer->cli, out, "");
     else if (command->operands == CLI_OPERANDS_SHELLS)
         (void)fputs("bash zsh fish", out);
     (void)fputs("'\n", out);
@@ -105,31 +114,18 @@ static bool bash_command(void *context, const char *heading, const struct cli_co
     return true;
 }
 
-static bool bash_group(void *context, const char *heading, const struct cli_command *command)
-{
-    (void)heading;
-    struct writer *writer = context;
-    size_t length = strcspn(command->name, " ");
-    if (command->name[length] == ' ' && strlen(writer->group) == length &&
-        strncmp(command->name, writer->group, length) == 0)
-        (void)fprintf(writer->out, "%s ", command->name + length + 1);
-    return true;
-}
-
 static bool bash_groups(void *context, const char *heading, const struct cli_command *command)
 {
     (void)heading;
     struct writer *writer = context;
-    buf_auto_t group = BUF_INIT;
-    buf_auto_t mark = BUF_INIT;
-    buf_printf(&group, "%.*s", (int)strcspn(command->name, " "), command->name);
-    buf_printf(&mark, " %s ", buf_text(&group));
-    if (strchr(command->name, ' ') != NULL &&
-        strstr(buf_text(&writer->seen), buf_text(&mark)) == NULL) {
-        buf_append_text(&writer->seen, buf_text(&mark));
-        writer->group = buf_text(&group);
+    const char *name = command->name;
+    for (const char *end = strchr(name, ' '); end != NULL; end = strchr(end + 1, ' ')) {
+        buf_auto_t group = BUF_INIT;
+        if (!is_new(writer, name, (size_t)(end - name)))
+            continue;
+        buf_printf(&group, "%.*s", (int)(end - name), name);
         (void)fprintf(writer->out, "    '%s') words='", buf_text(&group));
-        cli_each_command(writer->cli, bash_group, writer);
+        words_of_group(writer->cli, writer->out, buf_text(&group));
         (void)fputs("' ;;\n", writer->out);
     }
     return true;
@@ -141,25 +137,21 @@ static void write_bash(const struct cli *cli, FILE *out)
     (void)fputs("# bash completion of shoal: source <(shoal completion bash)\n"
                 "_shoal() {\n"
                 "  local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]}\n"
-                "  local command=${COMP_WORDS[1]} words='' options=''\n"
-                "  COMPREPLY=()\n"
-                "  if (( COMP_CWORD == 1 )); then\n"
-                "    COMPREPLY=( $(compgen -W '",
+                "  local command='' words='' options='' i\n"
+                "  for (( i = 1; i <= COMP_CWORD; i++ )); do\n"
+                "    [[ ${COMP_WORDS[i]} != -* ]] || break\n"
+                "    case $command in\n"
+                "    '') words='",
                 out);
-    all_first_words(cli, out);
-    (void)fputs("' -- \"$current\") )\n    return\n  fi\n"
-                "  case $command in\n    ",
-                out);
+    words_of_group(cli, out, "");
+    (void)fputs("' ;;\n", out);
     cli_each_command(cli, bash_groups, &writer);
-    (void)fputs("  esac\n"
-                "  if [[ -n $words ]]; then\n"
-                "    if (( COMP_CWORD == 2 )); then\n"
-                "      COMPREPLY=( $(compgen -W \"$words\" -- \"$current\") )\n"
-                "      return\n"
-                "    fi\n"
-                "    command+=\" ${COMP_WORDS[2]}\"\n"
-                "  fi\n"
-                "  case $command in\n",
+    (void)fputs("    *) break ;;\n"
+                "    esac\n"
+                "    (( i < COMP_CWORD )) || break\n"
+                "    command+=${command:+ }${COMP_WORDS[i]} words=''\n"
+                "  done\n"
+                "  [[ -n $words ]] || case $command in\n",
                 out);
     cli_each_command(cli, bash_command, &writer);
     (void)fputs("  esac\n"
@@ -203,25 +195,22 @@ static void fish_options(FILE *out, const char *condition, const struct cli_opti
     }
 }
 
-static void fish_summary(FILE *out, const char *condition, const char *word, const char *summary)
-{
-    (void)fprintf(out, "complete -c shoal -n '%s' -a %s -d '", condition, word);
-    fish_text(out, summary);
-    (void)fputs("'\n", out);
-}
-
-/* Writes the completions for each word of a command's name. */
+/* Writes the completions for each word of a command's name. The last one has the summary. */
 static void fish_name(FILE *out, const struct cli_command *command)
 {
-    buf_auto_t condition = BUF_INIT;
-    size_t length = strcspn(command->name, " ");
-    if (command->name[length] == '\0') {
-        fish_summary(out, "__shoal_at 1", command->name, command->summary);
-        return;
+    const char *word = command->name;
+    for (int position = 1; *word != '\0'; position++) {
+        const size_t length = strcspn(word, " ");
+        (void)fprintf(out, "complete -c shoal -n '__shoal_at %d; and __shoal_in %.*s' -a %.*s",
+                      position, (int)(word - command->name), command->name, (int)length, word);
+        word += length + (word[length] == ' ');
+        if (*word == '\0') {
+            (void)fputs(" -d '", out);
+            fish_text(out, command->summary);
+            (void)fputc('\'', out);
+        }
+        (void)fputc('\n', out);
     }
-    (void)fprintf(out, "complete -c shoal -n '__shoal_at 1' -a %.*s\n", (int)length, command->name);
-    buf_printf(&condition, "__shoal_at 2; and __shoal_in %.*s", (int)length, command->name);
-    fish_summary(out, buf_text(&condition), command->name + length + 1, command->summary);
 }
 
 static bool fish_command(void *context, const char *heading, const struct cli_command *command)
@@ -238,7 +227,7 @@ static bool fish_command(void *context, const char *heading, const struct cli_co
         (void)fputs("'\n", out);
     } else if (command->operands == CLI_OPERANDS_COMMANDS) {
         (void)fprintf(out, "complete -c shoal -n '%s' -a '", buf_text(&condition));
-        all_first_words(writer->cli, out);
+        words_of_group(writer->cli, out, "");
         (void)fputs("'\n", out);
     } else if (command->operands == CLI_OPERANDS_SHELLS) {
         (void)fprintf(out, "complete -c shoal -n '%s' -a 'bash zsh fish'\n", buf_text(&condition));
@@ -261,8 +250,12 @@ static void write_fish(const struct cli *cli, FILE *out)
                 "end\n"
                 "function __shoal_in # they begin with shoal and these\n"
                 "    set -l words (commandline -opc)\n"
-                "    test \"$words[2]\" = $argv[1]; or return 1\n"
-                "    test (count $argv) -eq 1; or test \"$words[3]\" = $argv[2]\n"
+                "    set -e words[1]\n"
+                "    for word in $argv\n"
+                "        test \"$words[1]\" = $word; or return 1\n"
+                "        set -e words[1]\n"
+                "    end\n"
+                "    return 0\n"
                 "end\n"
                 "complete -c shoal -f\n",
                 out);

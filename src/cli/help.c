@@ -4,7 +4,8 @@
 #include "base/buf.h"
 #include "output/output.h"
 
-#define SUMMARY_COLUMN 20
+#define FIRST_COLUMN   16 /* The width of the names in `shoal --help`. */
+#define SUMMARY_COLUMN 26 /* The same in the other lists. */
 #define OPTION_COLUMN  28
 
 static void heading(const struct cli *cli, FILE *out, const char *text)
@@ -13,23 +14,11 @@ static void heading(const struct cli *cli, FILE *out, const char *text)
                   output_tone(cli, TONE_NONE));
 }
 
-struct overview {
-    const struct cli *cli;
-    FILE *out;
-    const char *heading; /* The last heading printed; NULL disables headings. */
-};
-
-static bool summarize(void *context, const char *group, const struct cli_command *command)
+static void summarize(const struct cli *cli, FILE *out, int width,
+                      const struct cli_command *command)
 {
-    struct overview *overview = context;
-    if (overview->heading != NULL && overview->heading != group)
-        heading(overview->cli, overview->out, group);
-    if (overview->heading != NULL)
-        overview->heading = group;
-    (void)fprintf(overview->out, "  %s%-*s%s%s\n", output_tone(overview->cli, TONE_BOLD),
-                  SUMMARY_COLUMN, command->name, output_tone(overview->cli, TONE_NONE),
-                  command->summary);
-    return true;
+    (void)fprintf(out, "  %s%-*s%s%s\n", output_tone(cli, TONE_BOLD), width, command->name,
+                  output_tone(cli, TONE_NONE), command->summary);
 }
 
 static void show_option(FILE *out, const struct cli_option *option)
@@ -55,22 +44,54 @@ static void show_options(FILE *out, const struct cli_option *options)
         show_option(out, options);
 }
 
+#define COMMAND_POINTER(name) &command_##name,
+
 void help_overview(const struct cli *cli, FILE *out)
 {
-    struct overview overview = {.cli = cli, .out = out, .heading = ""};
-    (void)fprintf(out, "Shoal runs containers across many nodes without a control plane. Any agent "
-                       "can serve any command.\n");
-    heading(cli, out, "Usage");
-    (void)fputs("  shoal COMMAND [OPTIONS]\n", out);
-    cli_each_command(cli, summarize, &overview);
-    heading(cli, out, "Connection options");
-    show_options(out, cli_options_remote);
-    heading(cli, out, "Getting started");
-    (void)fputs("  shoal agent               # on the first node; prints how to join others\n"
-                "  shoal apply -f web.yaml   # on any node\n"
-                "  shoal status\n\n"
-                "Use 'shoal help COMMAND' for more information about a command.\n",
+    static const struct cli_command *const first[] = {CLI_FIRST_COMMANDS(COMMAND_POINTER)};
+    (void)fputs("Shoal runs containers on a cluster that has no control plane.\n", out);
+    heading(cli, out, "Usage: shoal COMMAND [OPTIONS]");
+    for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
+        summarize(cli, out, FIRST_COLUMN, first[i]);
+    heading(cli, out, "More help");
+    (void)fputs("  shoal help COMMAND  Options and examples\n"
+                "  shoal help GROUP    node, image, volume, backup, alert, access, key or rollout\n"
+                "  shoal help admin    " CLI_HEADING_ADMIN "\n"
+                "  shoal help all      Every command\n",
                 out);
+}
+
+struct listing {
+    const struct cli *cli;
+    const char *group;   /* "" lists all commands, with headings. */
+    const char *heading; /* The last heading printed. */
+};
+
+static bool list_command(void *context, const char *title, const struct cli_command *command)
+{
+    struct listing *listing = context;
+    FILE *out = listing->cli->io.out;
+    if (listing->group[0] == '\0' && listing->heading != title)
+        heading(listing->cli, out, title);
+    listing->heading = title;
+    if (cli_name_in_group(command->name, listing->group) != NULL ||
+        (strcmp(listing->group, "admin") == 0 && strcmp(title, CLI_HEADING_ADMIN) == 0))
+        summarize(listing->cli, out, SUMMARY_COLUMN, command);
+    return true;
+}
+
+void help_group(const struct cli *cli, const char *group)
+{
+    struct listing listing = {.cli = cli, .group = group};
+    cli_each_command(cli, list_command, &listing);
+}
+
+static void help_all(const struct cli *cli)
+{
+    (void)fputs("Usage: shoal COMMAND [OPTIONS]\n", cli->io.out);
+    help_group(cli, "");
+    heading(cli, cli->io.out, "Connection options");
+    show_options(cli->io.out, cli_options_remote);
 }
 
 static void show_indented(FILE *out, const char *text)
@@ -102,63 +123,33 @@ void help_command(const struct cli *cli, const struct cli_command *command, FILE
     }
 }
 
-struct help_search {
-    const char *name;
-    const struct cli_command *exact;
-    size_t subcommands_count; /* Number of subcommands under `name`. */
-    const struct cli *cli;
-};
-
-static bool match_help(void *context, const char *group, const struct cli_command *command)
-{
-    (void)group;
-    struct help_search *search = context;
-    size_t length = strlen(search->name);
-    if (strcmp(command->name, search->name) == 0 ||
-        (command->alias != NULL && strcmp(command->alias, search->name) == 0))
-        search->exact = command;
-    if (strncmp(command->name, search->name, length) == 0 && command->name[length] == ' ')
-        search->subcommands_count++;
-    return true;
-}
-
-static bool help_subcommand(void *context, const char *group, const struct cli_command *command)
-{
-    struct help_search *search = context;
-    struct overview overview = {.cli = search->cli, .out = search->cli->io.out};
-    size_t length = strlen(search->name);
-    if (strncmp(command->name, search->name, length) == 0 && command->name[length] == ' ')
-        (void)summarize(&overview, group, command);
-    return true;
-}
-
 static int run_help(struct cli *cli, const struct cli_arguments *arguments)
 {
-    buf_auto_t name = BUF_INIT;
+    buf_auto_t name = BUF_INIT, subcommands = BUF_INIT;
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
         buf_printf(&name, "%s%s", i > 0 ? " " : "", cli_operand(arguments, i));
-    struct help_search search = {.name = buf_text(&name), .cli = cli};
-    int code = CLI_OK;
-    if (name.size_bytes == 0) {
+    const struct cli_command *command = cli_find_command(cli, buf_text(&name), &subcommands);
+    if (name.size_bytes == 0)
         help_overview(cli, cli->io.out);
-    } else {
-        cli_each_command(cli, match_help, &search);
-        if (search.exact != NULL)
-            help_command(cli, search.exact, cli->io.out);
-        else if (search.subcommands_count > 0)
-            cli_each_command(cli, help_subcommand, &search);
-        else
-            code = cli_unknown_command(cli, search.name);
-    }
-    return code;
+    else if (strcmp(buf_text(&name), "all") == 0)
+        help_all(cli);
+    else if (command != NULL)
+        help_command(cli, command, cli->io.out);
+    else if (subcommands.size_bytes > 0)
+        help_group(cli, buf_text(&name));
+    else
+        return cli_unknown_command(cli, buf_text(&name));
+    return CLI_OK;
 }
 
 const struct cli_command command_help = {
     .name = "help",
-    .synopsis = "[COMMAND]",
+    .synopsis = "[COMMAND | GROUP | all]",
     .summary = "Show help for a command",
-    .description = "Without COMMAND, lists all commands.",
-    .examples = "shoal help get\nshoal help image load",
+    .description = "Without an operand, lists the most common commands.",
+    .examples = "shoal help image load\n"
+                "shoal help volume   # the commands that start with this word\n"
+                "shoal help all",
     .operands = CLI_OPERANDS_COMMANDS,
     .run = run_help,
 };

@@ -76,12 +76,17 @@ START_TEST(test_apply_dry_run)
         {.request = PATCH("/api/v1/namespaces/prod/pods/a") "&dryRun=All",
          .status = 404,
          .body = "{\"message\":\"namespaces \\\"prod\\\" not found\"}"},
+        {.request = "POST /api/v1/namespaces/prod/pods/a/plan",
+         .status = 200,
+         .body = "{\"pods\":[{\"action\":\"starts\",\"node\":\"m2\"}]}"},
     };
     fake_input = "apiVersion: v1\nkind: Namespace\nmetadata: {name: prod}\n---\napiVersion: v1\n"
                  "kind: Pod\nmetadata: {name: a, namespace: prod}\n"
                  "spec: {containers: [{name: a, image: 'x:1'}]}\n";
     struct fake_run run = FAKE_RUN(script, "apply", "-f", "-", "--dry-run");
-    ck_assert_str_eq(run.out, "namespace/prod created (dry run)\npod/a created (dry run)\n");
+    ck_assert_str_eq(
+        run.out,
+        "namespace/prod created (dry run)\npod/a created (dry run)\n  1 pod starts on m2\n");
     ck_assert_int_eq(run.code, 0);
     fake_run_fini(&run);
 }

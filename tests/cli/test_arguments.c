@@ -11,9 +11,15 @@ struct misuse {
 
 static const struct misuse misuses[] = {
     {{"gett", "pods"}, 2, "unknown command 'gett'; did you mean 'get'?"},
-    {{"frobnicate"}, 2, "unknown command 'frobnicate' (see 'shoal help')"},
+    {{"frobnicate"}, 2, "unknown command 'frobnicate' (see 'shoal help all')"},
     {{"replace", "web"}, 2, "unknown command 'replace': `shoal apply"},
     {{"image"}, 2, "specify a subcommand: shoal image build, load, list"},
+    {{"admin", "quarantine"}, 2, "specify a subcommand: shoal admin quarantine list, release"},
+    {{"admin", "state", "sav"}, 2, "did you mean 'admin state save'?"},
+    {{"state", "save", "file"}, 2, "unknown command 'state': it is now `shoal admin state`"},
+    {{"plan", "-f", "x"}, 2, "unknown command 'plan': `shoal apply --dry-run"},
+    {{"lease", "show", "x"}, 2, "unknown command 'lease show': `shoal get lease"},
+    {{""}, 2, "unknown command ''"},
     {{"image", "laod"}, 2, "unknown command 'image laod'; did you mean 'image load'?"},
     {{"gossip", "stat"}, 2, "unknown command 'gossip stat'; did you mean 'gossip status'?"},
     {{"get", "pods", "--namespce", "x"}, 2, "unknown option --namespce; did you mean --namespace?"},
@@ -119,7 +125,10 @@ START_TEST(test_requested_help_goes_to_stdout)
                                            {"--help", "get"},
                                            {"image", "load", "-h"},
                                            {"help", "image", "load"},
-                                           {"help", "image"}};
+                                           {"help", "image"},
+                                           {"image", "--help"},
+                                           {"admin", "state", "-h"},
+                                           {"help", "all"}};
     for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++) {
         struct fake_run run = fake_run_list(NULL, 0, asked[i]);
         ck_assert_int_eq(run.code, 0);
@@ -147,6 +156,21 @@ START_TEST(test_help_fits_a_terminal)
         EXPECT_HAS_NOT(run.out, "\033");
         fake_run_fini(&run);
     }
+}
+END_TEST
+
+/* The shell's prompt needs the last of the 24 lines. */
+START_TEST(test_overview_fits_one_screen_and_starts_like_the_readme)
+{
+    struct fake_run run = FAKE_RUN_ALONE("--help");
+    size_t lines_count = 0;
+    for (const char *line = run.out; *line != '\0'; line += strcspn(line, "\n") + 1) {
+        ck_assert_msg(strcspn(line, "\n") <= 80, "too long: %.200s", line);
+        lines_count++;
+    }
+    ck_assert_uint_le(lines_count, 23);
+    EXPECT_HAS(run.out, "[OPTIONS]\n  node add ");
+    fake_run_fini(&run);
 }
 END_TEST
 
@@ -198,6 +222,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_equivalent_command_lines, 0, sizeof(uses) / sizeof(uses[0]));
     tcase_add_test(tcase, test_requested_help_goes_to_stdout);
     tcase_add_test(tcase, test_help_fits_a_terminal);
+    tcase_add_test(tcase, test_overview_fits_one_screen_and_starts_like_the_readme);
     tcase_add_test(tcase, test_color_only_when_enabled);
     tcase_add_test(tcase, test_server_from_the_environment);
     tcase_add_test(tcase, test_completion_knows_commands_options_and_kinds);

@@ -1,4 +1,4 @@
-/* Tests `lease list`, `lease show` and `lease reset`. */
+/* Tests `lease list` and `lease reset`. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -55,24 +55,6 @@ START_TEST(list_all_namespaces_and_empty_list)
 }
 END_TEST
 
-START_TEST(show)
-{
-    static const struct fake_exchange script[] = {
-        {.request = "GET " LEASES "/a", .status = 200, .body = LEASE("a", "me", "2000")}};
-    struct fake_run run = FAKE_RUN(script, "lease", "show", "a");
-    ck_assert_int_eq(run.code, 0);
-    ck_assert_ptr_nonnull(strstr(
-        run.out, "Holder:        me\nLeft:          13s\nDuration:      15s\nToken:         42\n"));
-    fake_run_fini(&run);
-    run = FAKE_RUN(script, "lease", "show", "a", "-o", "yaml");
-    ck_assert_ptr_nonnull(strstr(run.out, "holderIdentity: me\n"));
-    fake_run_fini(&run);
-    run = FAKE_RUN_ALONE("lease", "show");
-    ck_assert_int_eq(run.code, 2);
-    fake_run_fini(&run);
-}
-END_TEST
-
 START_TEST(a_missing_majority_is_reported)
 {
     static const struct fake_exchange script[] = {
@@ -114,7 +96,6 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, list);
     tcase_add_test(tcase, list_all_namespaces_and_empty_list);
-    tcase_add_test(tcase, show);
     tcase_add_test(tcase, a_missing_majority_is_reported);
     tcase_add_test(tcase, reset_requires_confirmation);
     suite_add_tcase(suite, tcase);

@@ -340,7 +340,7 @@ static const struct {
 } mistakes[] = {
     {"deploy/web", "deploy/wbe", "the backup has no deployment web in namespace default"},
     {"deploy/web", "--force", "unknown option --force"},
-    {"--dry-run", "--overwrite", "use `shoal state restore`"},
+    {"--dry-run", "--overwrite", "use `shoal admin state restore`"},
 };
 
 START_TEST(invalid_arguments_change_nothing)

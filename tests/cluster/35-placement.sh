@@ -111,14 +111,14 @@ case_a_machine_that_comes_back_gets_work() {
 case_a_plan_says_what_apply_then_does() {
     local pack='s|^metadata:$|metadata:\n  annotations: {shoal.dev/placement: pack}|; ' plan
     given_cluster
-    plan=$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m2 shoal plan -f -)
-    expect_match "before it is there" 'deployment.apps/web-1 would be created.*5 pods start on( m[1-5]){5}' "$plan"
+    plan=$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m2 shoal apply --dry-run -f -)
+    expect_match "before it is there" 'deployment.apps/web-1 created .dry run..*5 pods start on( m[1-5]){5}' "$plan"
     expect_fail 1 machine_exec m1 shoal get deployment web-1
     spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m1 shoal apply -f -
     await_ready m1 5
     await_replication
-    expect_match "the same again" 'would be unchanged.*5 pods stay' "$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m3 shoal plan -f -)"
-    expect_match "another image, and fewer" 'would be changed.*4 pods are replaced.*1 pod stops' "$(spread_web 1 "s|web:1|web:2|" | machine_exec m3 shoal plan -f -)"
+    expect_match "the same again" 'unchanged .dry run..*5 pods stay' "$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m3 shoal apply --dry-run -f -)"
+    expect_match "another image, and fewer" 'configured .dry run..*4 pods are replaced.*1 pod stops' "$(spread_web 1 "s|web:1|web:2|" | machine_exec m3 shoal apply --dry-run -f -)"
     expect_equal "nothing has happened" 5 "$(pods_count m1)"
     spread_web 2 "$pack" | machine_exec m4 shoal apply -f -
     await_ready m1 9

@@ -118,10 +118,10 @@ case_writes_that_crash_an_agent_block_their_namespace() {
     given_planted_cluster
     for round in 1 2 3 4 5; do
         planted_deployment "try$round" planted-in-request 1 | expect_fail 1 machine_exec m1 shoal apply -f -
-        expect_soon 20 "the crash is recorded" eval '(($(machine_exec m1 shoal quarantine list | grep -c Request) == round))'
+        expect_soon 20 "the crash is recorded" eval '(($(machine_exec m1 shoal admin quarantine list | grep -c Request) == round))'
     done
     expect_soon 10 "status names the namespace" eval '[[ $(machine_exec m2 shoal status) == *"namespace default"*blocked* ]]'
-    machine_exec m2 shoal quarantine release "$(machine_exec m2 shoal quarantine list | awk 'END { print $NF }')"
+    machine_exec m2 shoal admin quarantine release "$(machine_exec m2 shoal admin quarantine list | awk 'END { print $NF }')"
     expect_soon 10 "status is clean" eval '[[ $(machine_exec m3 shoal status) == *"All is well"* ]]'
 }
 

@@ -159,17 +159,17 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     spare=m$((CLUSTER_SIZE + 1))
     apply_namespace m1 kept --ack all
     apply_namespace m1 doomed --ack all
-    machine_exec m1 shoal state save /var/lib/shoal/saved --with-keys
-    expect_fail 1 machine_exec m1 shoal state save /var/lib/shoal/saved
+    machine_exec m1 shoal admin state save /var/lib/shoal/saved --with-keys
+    expect_fail 1 machine_exec m1 shoal admin state save /var/lib/shoal/saved
     expect_match "an existing file" 'already exists' "$output"
     machine_exec m2 shoal delete namespace doomed --wait=false --ack all
     apply_namespace m2 later --ack all
-    expect_fail 1 machine_exec m1 shoal state restore /var/lib/shoal/saved --force
+    expect_fail 1 machine_exec m1 shoal admin state restore /var/lib/shoal/saved --force
     expect_match "while the agent runs" 'in use by process' "$output"
     machine_signal m1 agent KILL
-    expect_fail 1 machine_exec m1 shoal state restore /var/lib/shoal/saved
+    expect_fail 1 machine_exec m1 shoal admin state restore /var/lib/shoal/saved
     expect_match "over a state" 'already has a state; use --force' "$output"
-    machine_exec m1 shoal state restore /var/lib/shoal/saved --force
+    machine_exec m1 shoal admin state restore /var/lib/shoal/saved --force
     cluster_agent_start m1
     expect_soon 10 "all agree" digests_agree
     expect_match "namespaces on m1" 'kept.*later' "$(namespaces_on m1 | tr '\n' ' ')"
@@ -177,9 +177,9 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     # A backup without keys restores as a different node of the cluster.
     machine_exec m1 shoal apply --ack all -f - <<<'{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: open-sesame}}'
     expect_soon 5 "m2 has the Secret" machine_exec m2 shoal get secret db
-    machine_exec m2 shoal state save /var/lib/shoal/open
+    machine_exec m2 shoal admin state save /var/lib/shoal/open
     cp -- "$(machine_dir m2)/disk/var-lib-shoal/open" "$(machine_dir "$spare")/disk/var-lib-shoal/open"
-    expect_fail 3 machine_exec "$spare" shoal state restore /var/lib/shoal/open
+    expect_fail 3 machine_exec "$spare" shoal admin state restore /var/lib/shoal/open
     expect_match "what it cannot open" 'default/db' "$output"
     machine_agent_start "$spare" --join "$(machine_address m1)" --token-file /etc/shoal/token
     expect_soon 10 "$spare answers" machine_exec "$spare" shoal status
@@ -187,7 +187,7 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     expect_soon 10 "$spare knows what came later" eval '[[ $(namespaces_on "$spare") == *later* && $(namespaces_on "$spare") != *doomed* ]]'
     # Back up a node whose agent is not running.
     machine_signal "$spare" agent KILL
-    machine_exec "$spare" shoal state save /var/lib/shoal/second --data-dir /var/lib/shoal
+    machine_exec "$spare" shoal admin state save /var/lib/shoal/second --data-dir /var/lib/shoal
 }
 
 case_a_deleted_namespace_is_restored_into_the_running_cluster() {
@@ -207,7 +207,7 @@ spec:
   selector: {matchLabels: {app: web}}
   template: {metadata: {labels: {app: web}}, spec: {containers: [{name: c, image: 'shoal.example/web:1'}]}}
 YAML
-    machine_exec m2 shoal state save /tmp/before
+    machine_exec m2 shoal admin state save /tmp/before
     machine_exec m1 shoal delete namespace undo --ack all
     expect_soon 10 "its objects are gone" eval '[[ -z $(machine_exec m2 shoal get secrets,services,deployments,replicasets -A -o name | grep -w "db\|web") ]]'
     await_replication
@@ -243,7 +243,7 @@ case_a_write_that_lost_is_told_of() {
     cluster_await_members m1 5
     expect_soon 15 "all agree" digests_agree
     for loser in m4 m5; do
-        expect_soon 5 "history on $loser" eval 'machine_exec $loser shoal history deployment web | grep ConflictLost'
+        expect_soon 5 "history on $loser" eval 'machine_exec $loser shoal admin history deployment web | grep ConflictLost'
         expect_match "describe on $loser" 'ConflictLost: *version [0-9]+, written on m4' "$(machine_exec "$loser" shoal describe deployment web)"
     done
     for loser in m1 m4; do

@@ -61,7 +61,7 @@ case_a_metrics_adapter_is_aggregated_and_drives_an_autoscaler() {
     expect_soon 20 "the adapter is unavailable" _adapter_is m1 MissingEndpoints
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/tests/cluster/kinds/customresourcedefinitions.yaml"
     expect_match "other groups are still found" "No (things|resources)" "$(machine_exec m1 shoal get things 2>&1)"
-    machine_exec m1 shoal state save "$shared/backup"
+    machine_exec m1 shoal admin state save "$shared/backup"
     machine_exec m1 shoal delete crd/things.example.com deployment/thing service/adapter hpa/thing
     expect_match "restore" "adapter in default restored" "$(machine_exec m1 shoal restore "$shared/backup" -A)"
     machine_exec m1 shoal delete crd/things.example.com deployment/thing service/adapter hpa/thing \

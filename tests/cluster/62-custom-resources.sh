@@ -80,7 +80,7 @@ case_custom_resources_work_in_the_cli_and_in_backups() {
     _widgets | sed '1,5d; s/{type: integer/&, maximum: 2/' | machine_exec m1 shoal apply -f -
     _widget_webhook | machine_exec m1 shoal apply -f -
     _secret_of_widget "$(_widget_uid)" | machine_exec m1 shoal apply -f -
-    machine_exec m1 shoal state save "$backup"
+    machine_exec m1 shoal admin state save "$backup"
     machine_exec m1 shoal delete validatingwebhookconfiguration widgets
     await_replication
     machine_exec m3 shoal delete crd widgets.example.com

@@ -108,7 +108,7 @@ YAML
     expect_soon 10 "the variable" logs_say "env 11"
     expect_soon 10 "the files are in memory" logs_say "shoal-secrets"
     expect_soon 10 "all in one directory" logs_say 'app="reader" same'
-    machine_exec m1 shoal state save /var/lib/shoal/saved
+    machine_exec m1 shoal admin state save /var/lib/shoal/saved
     expect_match "what disks do show" 'm2/.*state\.mdb' "$(disks_with secretKeyRef)"
     expect_equal "disks that show the Secret" "" "$(disks_with open-sesame)"
     machine_exec m1 rm /var/lib/shoal/saved

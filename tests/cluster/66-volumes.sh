@@ -35,7 +35,7 @@ diary_node() { pods m1 '[.items[] | select(ready) | .spec.nodeName] | join(" ")'
 case_a_volume_outlives_its_pods_and_keeps_them_on_its_machine() {
     local node other
     given_cluster
-    expect_match "what it waits for is foreseen" '1 pod waits: persistentvolumeclaim "absent" not found' "$(machine_exec m2 shoal plan -f - <<'YAML'
+    expect_match "what it waits for is foreseen" '1 pod waits: persistentvolumeclaim "absent" not found' "$(machine_exec m2 shoal apply --dry-run -f - <<'YAML'
 apiVersion: v1
 kind: Pod
 metadata: {name: early}
@@ -45,7 +45,7 @@ spec:
 YAML
     )"
     expect_match "claims that will be made are foreseen" 'pods? starts? on m' \
-        "$(machine_exec m2 shoal plan -f "$SHOAL_ROOT/examples/database.yaml")"
+        "$(machine_exec m2 shoal apply --dry-run -f "$SHOAL_ROOT/examples/database.yaml")"
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     await_replication

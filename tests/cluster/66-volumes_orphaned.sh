@@ -95,13 +95,13 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
 
 case_an_older_image_of_a_disk_does_not_start_a_later_volume_empty() {
     given_disposable_cluster
-    machine_exec m2 shoal state save /var/lib/shoal/before --with-keys
+    machine_exec m2 shoal admin state save /var/lib/shoal/before --with-keys
     apply_diary 's/^      terminationGrace/      nodeSelector: {kubernetes.io\/hostname: m2}\n&/'
     expect_soon 20 "the first pod" diary_says 1
     machine_power_off m2
     rm -r -- "$(data_of m2)"/volumes/* "$(data_of m2)"/volumes-made/*
     machine_power_on m2
-    machine_exec m2 shoal state restore /var/lib/shoal/before --force
+    machine_exec m2 shoal admin state restore /var/lib/shoal/before --force
     cluster_agent_start m2
     expect_soon 30 "the problem" status_says m1 "the data of PVC default/diary is missing"
     expect_equal "new volumes" "" "$(ls "$(data_of m2)/volumes")"
@@ -110,12 +110,12 @@ case_an_older_image_of_a_disk_does_not_start_a_later_volume_empty() {
 case_a_restored_state_does_not_start_a_deleted_volume_empty() {
     local name
     given_a_diary_on_m2
-    machine_exec m2 shoal state save /var/lib/shoal/before --with-keys
+    machine_exec m2 shoal admin state save /var/lib/shoal/before --with-keys
     machine_exec m1 shoal delete deployment/diary pvc/diary
     expect_soon 45 "the data is in the trash" in_trash 1
     for name in $(cluster_names); do machine_power_off "$name"; done
     machine_power_on m2
-    machine_exec m2 shoal state restore /var/lib/shoal/before --force
+    machine_exec m2 shoal admin state restore /var/lib/shoal/before --force
     cluster_agent_start m2
     expect_soon 60 "the problem" status_says m2 "the data of PVC default/diary is missing"
     expect_equal "new volumes" "" "$(ls "$(data_of m2)/volumes")"
@@ -129,11 +129,11 @@ case_the_backup_of_one_node_on_the_disk_of_another_does_not_serve_an_old_copy() 
     sed -i -E 's/("nodes":\[")[0-9a-f]+/\1000000000000000a/' "$(data_of m6)/volumes/$volume/about" # m6 had it earlier
     machine_exec m1 shoal delete pod --all
     expect_soon 20 "the second pod" diary_says 2
-    machine_exec m2 shoal state save /var/lib/shoal/saved --with-keys
+    machine_exec m2 shoal admin state save /var/lib/shoal/saved --with-keys
     machine_power_off m2
     cp -- "$(data_of m2)/saved" "$(data_of m6)/"
-    expect_match "an empty disk" "gets a new identity" "$(machine_exec m6 shoal state restore /var/lib/shoal/saved --data-dir /tmp/empty)"
-    expect_match "the restore" "gets a new identity" "$(machine_exec m6 shoal state restore /var/lib/shoal/saved)"
+    expect_match "an empty disk" "gets a new identity" "$(machine_exec m6 shoal admin state restore /var/lib/shoal/saved --data-dir /tmp/empty)"
+    expect_match "the restore" "gets a new identity" "$(machine_exec m6 shoal admin state restore /var/lib/shoal/saved)"
     cluster_agent_start m6
     expect_soon 20 "the old copy is orphaned" status_says m1 "1 orphaned volume"
     machine_power_on m2

@@ -23,7 +23,7 @@ case_a_job_finishes_each_index_once() {
     given_cluster
     kubectl_start
     expect_match "the plan" "2 pods start.*2 pods do not start now: .*parallelism" \
-        "$(machine_exec m1 shoal plan -f "$SHOAL_ROOT/examples/sum.yaml")"
+        "$(machine_exec m1 shoal apply --dry-run -f "$SHOAL_ROOT/examples/sum.yaml")"
     sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$SHOAL_ROOT/examples/sum.yaml" | machine_exec m1 shoal apply -f -
     expect_match "waited for" "condition met" "$(k m3 wait --for=condition=complete job/sum --timeout=60s)"
     await_replication

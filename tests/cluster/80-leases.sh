@@ -14,7 +14,7 @@ claim() {
         "$1" "${4:+,\"resourceVersion\":\"$4\"}" "$2" "$3"
 }
 voters() { machine_exec "$1" shoal lease list -o json | jq '.roster | if (.next | length) == 0 then (.voters | length) else 0 end'; }
-token() { machine_exec "$1" shoal lease show "$2" -o json | jq -r '.metadata.annotations["shoal.dev/fencing-token"]'; }
+token() { machine_exec "$1" shoal get lease "$2" -o json | jq -r '.metadata.annotations["shoal.dev/fencing-token"]'; }
 
 case_a_lease_has_one_holder_and_needs_a_majority() {
     local name first
@@ -46,7 +46,7 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
     for name in m3 m4 m5; do cluster_agent_spawn "$name"; done
     for name in m3 m4 m5; do cluster_await_agent "$name"; done
     expect_soon 20 "it is still held by the second holder" \
-        eval '[[ $(machine_exec m1 shoal lease show ctl) == *"you"* ]]'
+        eval '[[ $(machine_exec m1 shoal get lease ctl -o jsonpath={.spec.holderIdentity}) == you ]]'
     cluster_await_members m1 5
     expect_match "deleting the lease" '200$' "$(lease m1 DELETE /ctl)"
     then_clean

@@ -158,7 +158,7 @@ case_an_agent_recovers_from_a_long_full_disk_without_a_restart() {
     machine_exec m6 mount -o remount,size=500m /var/lib/shoal
     expect_soon 20 "m6 accepts writes" machine_exec m6 shoal create configmap late
     expect_soon 30 "the cluster is healthy again" machine_exec m1 shoal status --check
-    machine_exec m6 shoal state save /tmp/recovered
+    machine_exec m6 shoal admin state save /tmp/recovered
     expect_equal "ConfigMaps on its disk" 90 "$(machine_exec m6 shoal restore /tmp/recovered --list | grep -c large-)"
     machine_exec m1 bash -c 'echo late large-{1..90} | xargs -n 50 shoal delete configmap' >/dev/null
     machine_exec m6 shoal leave

@@ -1,4 +1,5 @@
 test('man', find_program('../../scripts/generate-man'), args: ['--check', shoal_exe], suite: 'unit')
+test('command-lines', find_program('../../scripts/check-commands'), args: [shoal_exe], suite: 'unit')
 mandoc = find_program('mandoc', required: false)
 if mandoc.found()
   test('man-lint', mandoc, suite: 'unit',

@@ -129,7 +129,7 @@ END_TEST
 
 START_TEST(test_help_of_all_commands)
 {
-    expect(RUN("help"), 0, " Run the node agent\n", "");
+    expect(RUN("help", "all"), 0, " Run the node agent\n", "");
     expect(RUN("help", "agent"), 0, "--token-file FILE", "");
     expect(RUN("help", "sim"), 0, "--seeds COUNT", "");
     expect(RUN("tokne"), 2, "", "did you mean 'token'?");

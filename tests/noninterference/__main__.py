@@ -84,7 +84,7 @@ def play_round(attacker, victim, number, options):
     check("writes")
     victim.check_backups()
     backup = f"/tmp/noninterference-{number}"
-    shoal("state", "save", backup)
+    shoal("admin", "state", "save", backup)
     attacker.delete()
     check("deletions")
     restore(backup)

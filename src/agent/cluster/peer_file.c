@@ -79,7 +79,8 @@ void peer_file_load(struct agent *agent)
     if (agent->seeds_count > 0)
         agent_warn(
             "the state lists no other node, but %s/peers does; joining them. If they are all "
-            "lost, run `shoal state restore`, or move state.mdb and peers away to start alone",
+            "lost, run `shoal admin state restore`, or move state.mdb and peers away to start "
+            "alone",
             agent->options->data_dir);
 }
 

@@ -150,8 +150,8 @@ static int load_ring_file(struct agent *agent, struct buf *ring, struct error *e
     return 0;
 }
 
-/* Loads the stored key ring. If `shoal state restore` left a ring in the state database, that ring
- * takes precedence and is moved to the ring file. */
+/* Loads the stored key ring. If `shoal admin state restore` left a ring in the state database, that
+ * ring takes precedence and is moved to the ring file. */
 static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_stored,
                        struct error *error)
 {

@@ -151,7 +151,7 @@ int state_restore(struct agent *agent, struct error *error)
             return error_prefix(
                 error,
                 "%s/state.mdb is damaged (move only this file away and start the "
-                "agent with --join, or run `shoal state restore`; keep the rest of the "
+                "agent with --join, or run `shoal admin state restore`; keep the rest of the "
                 "directory, which holds the volumes)",
                 agent->options->data_dir);
     }

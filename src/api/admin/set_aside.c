@@ -40,7 +40,7 @@ void set_aside_restore(struct api_request *request)
     const char *text = request_query(request, "key");
     struct model_key key;
     if (text == NULL || !model_key_parse(text, &key)) {
-        respond_error(request, ERROR_INVALID, "specify a key from `shoal set-aside list`");
+        respond_error(request, ERROR_INVALID, "specify a key from `shoal admin set-aside list`");
     } else if (!is_restorable(&key)) {
         respond_error(request, ERROR_INVALID,
                       "objects of this kind are managed by controllers; restore the owner and "
@@ -61,7 +61,7 @@ void set_aside_discard(struct api_request *request)
 {
     const char *key = request_query(request, "key");
     if (key != NULL && key[0] == '\0')
-        respond_error(request, ERROR_INVALID, "specify a key from `shoal set-aside list`");
+        respond_error(request, ERROR_INVALID, "specify a key from `shoal admin set-aside list`");
     else
         submit(request, CORE_SET_ASIDE_DISCARD, key != NULL ? key : "");
 }

@@ -80,7 +80,7 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
         if (request_flag(request, flags[i]))
             (void)json_object_set_new(options, flags[i], json_true());
     add_text(request, "container", options);
-    /* `shoal cp` and `shoal build` ignore the command, so it must not get them admitted. */
+    /* `shoal cp` and `shoal image build` ignore the command, so it must not admit them. */
     if (request_query(request, "copy") == NULL && strcmp(request->url.subresource, "build") != 0)
         add_list(request, "command", false, options);
     add_list(request, "ports", true, options);

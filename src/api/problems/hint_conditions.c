@@ -16,7 +16,7 @@ static const char fix_volume_size[] = "Delete files from the volume, or raise th
 static const char fix_policies[] =
     "Simplify or delete NetworkPolicies. `shoal get networkpolicies -A` lists them.";
 static const char fix_set_aside[] =
-    "Run `shoal set-aside list` on {name}, and restore or discard each object.";
+    "Run `shoal admin set-aside list` on {name}, and restore or discard each object.";
 static const char fix_nftables[] =
     "Check that the kernel of {name} supports nf_tables and NAT, by running `shoal doctor` there.";
 static const char fix_objects[] = "Delete objects, or raise --max-objects on every node.";
@@ -132,7 +132,7 @@ static const struct {
     {"LeaseLimit", fix_registers},
     {"NamespaceRegisterLimit", fix_registers},
     {"BanLimit", "Rotate the cluster key, and then lift old bans. `shoal node ban` lists them."},
-    {"QuarantineLimit", "Delete the objects that `shoal quarantine list` shows."},
+    {"QuarantineLimit", "Delete the objects that `shoal admin quarantine list` shows."},
     {"DeletionRangeLimit",
      "Before you reconnect a node that has been offline for a long time, remove its state.mdb."},
     {"SetAsideLimit", fix_set_aside},

@@ -30,10 +30,10 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_INCOMPLETE] = "Try again in a few seconds, or query another node.",
     [HINT_QUARANTINED] = "Correct the object with `shoal edit {object}`. If it is not needed, run "
                          "`shoal delete {object}`.",
-    [HINT_QUARANTINED_OTHER] =
-        "Edit or delete the object. An administrator can find it with `shoal quarantine list`.",
+    [HINT_QUARANTINED_OTHER] = "Edit or delete the object. An administrator can find it with "
+                               "`shoal admin quarantine list`.",
     [HINT_BLOCKED] = "Fix the namespace's objects. An administrator must then release the records "
-                     "that `shoal quarantine list` shows.",
+                     "that `shoal admin quarantine list` shows.",
     [HINT_RECEIVER_FAILING] = "Repair the receiver, or add it again with the right URL. Then test "
                               "it with `shoal alert test {other}`.",
     [HINT_TRUNCATED] = "Fix the problems that are listed to see the others.",

@@ -62,7 +62,7 @@ void quarantine_guard(struct api_request *request, const struct resource_path *p
                !access_is_owner(&request->user)) {
         respond_failure(request, 403, "Forbidden", NULL,
                         "namespace %s accepts only deletions, because its objects crashed agents "
-                        "repeatedly; ask an administrator to run `shoal quarantine list`",
+                        "repeatedly; ask an administrator to run `shoal admin quarantine list`",
                         path->namespace_name);
     } else {
         bool named = model_key_of(&key, path->kind, path->namespace_name,

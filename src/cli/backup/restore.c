@@ -94,7 +94,7 @@ static int run_restore(struct cli *cli, const struct cli_arguments *arguments)
     if (!selects)
         return cli_usage_error(cli, arguments,
                                "select objects: KIND/NAME, KIND, -n NAMESPACE or -A; to replace "
-                               "this node's state, use `shoal state restore`");
+                               "this node's state, use `shoal admin state restore`");
     return is_offsite ? offsite_restore(cli, arguments) : use_objects(cli, arguments);
 }
 
@@ -105,7 +105,8 @@ const struct cli_command command_restore = {
     .description =
         "Restores the given objects, kinds or namespace. Existing objects are kept unless you "
         "pass\n"
-        "--overwrite. FILE comes from `shoal state save`. Jobs, and PVCs that would be empty, are\n"
+        "--overwrite. FILE comes from `shoal admin state save`. Jobs, and PVCs that would be "
+        "empty, are\n"
         "restored only by name, since a file has no volume data. The exit status is 3 if "
         "anything\n"
         "was skipped, and 1 after an error.\n\n"

@@ -1,4 +1,4 @@
-/* shoal state save and restore: copy a node's state to a file, and back. */
+/* shoal admin state save and restore: copy a node's state to a file, and back. */
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -72,7 +72,8 @@ static int run_state_save(struct cli *cli, const struct cli_arguments *arguments
     const char *data_dir = cli_value(arguments, "data-dir");
     bool with_keys = cli_flag(arguments, "with-keys", false);
     if (cli_operands_count(arguments) != 1)
-        return cli_usage_error(cli, arguments, "specify the output file: shoal state save FILE");
+        return cli_usage_error(cli, arguments,
+                               "specify the output file: shoal admin state save FILE");
     const char *file = cli_operand(arguments, 0);
     int result = 0;
     if (access(file, F_OK) == 0)
@@ -92,7 +93,7 @@ static int run_state_save(struct cli *cli, const struct cli_arguments *arguments
 }
 
 const struct cli_command command_state_save = {
-    .name = "state save",
+    .name = "admin state save",
     .synopsis = "FILE",
     .summary = "Save this node's state to a file",
     .description =
@@ -103,8 +104,8 @@ const struct cli_command command_state_save = {
         "and only a cluster that still has the key can decrypt its Secrets. Every node stores all\n"
         "objects; to recover from the loss of all nodes, use --with-keys. Images and volumes are\n"
         "not included; `shoal backup configure` sets up off-site backups that have them.",
-    .examples = "shoal state save /backup/shoal-$(date +%F)\n"
-                "shoal state save saved --data-dir /var/lib/shoal   # the agent is stopped",
+    .examples = "shoal admin state save /backup/shoal-$(date +%F)\n"
+                "shoal admin state save saved --data-dir /var/lib/shoal   # the agent is stopped",
     .options = save_options,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,
@@ -127,7 +128,7 @@ static int run_state_restore(struct cli *cli, const struct cli_arguments *argume
     buf_auto_t unopened = BUF_INIT;
     bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
     if (cli_operands_count(arguments) != 1)
-        return cli_usage_error(cli, arguments, "specify one file from `shoal state save`");
+        return cli_usage_error(cli, arguments, "specify one file from `shoal admin state save`");
     if (cli->program->restore_offline(cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
                                       cli_flag(arguments, "force", false), &new_identity, &unopened,
                                       &error) < 0)
@@ -149,7 +150,7 @@ static int run_state_restore(struct cli *cli, const struct cli_arguments *argume
 }
 
 const struct cli_command command_state_restore = {
-    .name = "state restore",
+    .name = "admin state restore",
     .synopsis = "FILE",
     .summary = "Replace this node's state with a saved one",
     .description =
@@ -158,8 +159,8 @@ const struct cli_command command_state_restore = {
         "other nodes are running, use --new-identity: the node then receives newer changes and\n"
         "deletions from them. To take single objects from the file, use `shoal restore`.\n"
         "Without --new-identity, the exit status is 3 if a Secret cannot be decrypted.",
-    .examples = "shoal state restore saved\n"
-                "shoal state restore saved --new-identity --force",
+    .examples = "shoal admin state restore saved\n"
+                "shoal admin state restore saved --new-identity --force",
     .options = restore_options,
     .operands = CLI_OPERANDS_FILES,
     .run = run_state_restore,

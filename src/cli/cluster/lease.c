@@ -1,4 +1,4 @@
-/* shoal lease list, show and reset: manage strong leases (proto/registers.md 5). */
+/* shoal lease list and reset: manage strong leases (proto/registers.md 5). */
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "client/resource.h"
@@ -11,12 +11,6 @@
 static const struct cli_option list_options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
-    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
-    {.name = NULL},
-};
-
-static const struct cli_option show_options[] = {
-    CLI_OPTION_NAMESPACE,
     {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
     {.name = NULL},
 };
@@ -139,45 +133,6 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
-/* ---- Show */
-
-static void line(struct cli *cli, const char *name, const char *value)
-{
-    buf_auto_t text = BUF_INIT;
-    output_plain(&text, value);
-    (void)fprintf(cli->io.out, "%-14s %s\n", name, buf_text(&text));
-}
-
-static void show_one(struct cli *cli, const json_t *lease)
-{
-    char left[TIMESTAMP_TEXT_BYTES_MAX];
-    char text[64];
-    line(cli, "Name:", field_text(lease, "metadata.name"));
-    line(cli, "Namespace:", field_text(lease, "metadata.namespace"));
-    line(cli, "State:", state_of(lease));
-    line(cli, "Holder:", is_held(lease) ? field_text(lease, "spec.holderIdentity") : "-");
-    line(cli, "Left:", left_text(lease, left));
-    line(cli,
-         "Duration:", duration_format((uint64_t)field_number(lease, "shoal.durationMs", 0), text));
-    line(cli, "Token:", token_of(lease));
-    line(cli, "Acquired:", field_text(lease, "spec.acquireTime"));
-    line(cli, "Renewed:", field_text(lease, "spec.renewTime"));
-    (void)snprintf(text, sizeof(text), "%lld",
-                   (long long)field_number(lease, "spec.leaseTransitions", 0));
-    line(cli, "Transitions:", text);
-    line(cli, "Version:", field_text(lease, "metadata.resourceVersion"));
-}
-
-static int run_show(struct cli *cli, const struct cli_arguments *arguments)
-{
-    buf_auto_t path = BUF_INIT;
-    if (cli_operands_count(arguments) != 1)
-        return cli_usage_error(cli, arguments, "specify one lease: shoal lease show NAME");
-    percent_append(&path, LEASES "/namespaces/", resource_namespace(arguments));
-    percent_append(&path, "/leases/", cli_operand(arguments, 0));
-    return output_response(cli, arguments, buf_text(&path), show_one);
-}
-
 /* ---- Reset */
 
 static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
@@ -220,19 +175,6 @@ const struct cli_command command_lease_list = {
     .options = list_options,
     .remote = true,
     .run = run_list,
-};
-
-const struct cli_command command_lease_show = {
-    .name = "lease show",
-    .synopsis = "NAME",
-    .summary = "Show details of a lease",
-    .description =
-        "Shows the holder, fencing token and times, as read from a majority of the voters.",
-    .examples = "shoal lease show controller -n kube-system",
-    .options = show_options,
-    .operands = CLI_OPERANDS_OTHER,
-    .remote = true,
-    .run = run_show,
 };
 
 const struct cli_command command_lease_reset = {

@@ -110,10 +110,11 @@ static void conflicts(const struct describe *describe, const json_t *object)
     const json_t *lost = field_at(object, "shoal.conflictsLost");
     for (size_t i = 0; i < json_array_size(lost); i++) {
         const json_t *version = json_array_get(lost, i);
-        describe_format(describe, i == 0 ? "ConflictLost" : "",
-                        "version %s, written on %s at %s: a concurrent write won (shoal history)",
-                        field_text(version, "resourceVersion"), field_text(version, "writer"),
-                        field_text(version, "writtenAt"));
+        describe_format(
+            describe, i == 0 ? "ConflictLost" : "",
+            "version %s, written on %s at %s: a concurrent write won (shoal admin history)",
+            field_text(version, "resourceVersion"), field_text(version, "writer"),
+            field_text(version, "writtenAt"));
     }
 }
 

@@ -263,7 +263,6 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_image_list = {
     .name = "image list",
-    .alias = "image ls",
     .synopsis = "",
     .summary = "List the images on a node or in a namespace",
     .description = "Prints one row for each name of each image.",

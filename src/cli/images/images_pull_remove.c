@@ -183,7 +183,6 @@ const struct cli_command command_image_pull = {
 
 const struct cli_command command_image_rm = {
     .name = "image rm",
-    .alias = "image remove",
     .synopsis = "IMAGE...",
     .summary = "Remove images from a node or a namespace",
     .description =

@@ -29,7 +29,7 @@ static const struct cli_option options[] = {
      .letter = 'l',
      .value = "LABELS",
      .help = "Label selector for --prune, such as app=web"},
-    {.name = "dry-run", .help = "Validate on the agent without changing anything"},
+    {.name = "dry-run", .help = "Only validate, and show which pods would start and stop"},
     CLI_OPTION_YES,
     {.name = NULL},
 };
@@ -104,6 +104,15 @@ void apply_strip(json_t *object)
         (void)json_object_del(metadata, "annotations");
 }
 
+/* Parses the object in the response to a dry run, or the one in the file if there is none. */
+static json_t *object_after(const struct manifest_object *item,
+                            const struct client_response *response)
+{
+    if (response->status == 404)
+        return json_loadb(item->object.canonical, item->object.size_bytes, 0, NULL);
+    return json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+}
+
 int apply_dry_run(struct client *client, const struct manifest_object *item, json_t **ret_object,
                   struct error *error)
 {
@@ -111,14 +120,24 @@ int apply_dry_run(struct client *client, const struct manifest_object *item, jso
     if (apply_request(client, item, QUERY "&dryRun=All", &response, error) < 0)
         return -1;
     int result = client_response_check(&response, error);
-    if (result == 0)
-        *ret_object = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
-    else if (error->code == ERROR_NOT_FOUND) {
-        *ret_object = json_loadb(item->object.canonical, item->object.size_bytes, 0, NULL);
+    if (result == 0 || error->code == ERROR_NOT_FOUND) {
+        *ret_object = object_after(item, &response);
         result = 0;
     }
     client_response_fini(&response);
     return result;
+}
+
+/* The object is valid, so a plan that is not available is only a warning. */
+static void print_plan(const struct apply *apply, const struct manifest_object *item,
+                       const struct client_response *response)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *wanted = object_after(item, response);
+    if (plan_print(apply->cli, apply->client, &item->object.key, wanted, &error) == 0)
+        return;
+    (void)error_prefix(&error, "cannot predict the pods of %s", item->object.key.name);
+    output_warning(apply->cli, error.message);
 }
 
 static int apply_one(const struct apply *apply, const struct manifest_object *item,
@@ -136,6 +155,8 @@ static int apply_one(const struct apply *apply, const struct manifest_object *it
         print_result(apply, item, "created");
         result = 0;
     }
+    if (result == 0 && apply->dry_run && model_kind_is_workload(manifest_kind(item)))
+        print_plan(apply, item, &response);
     client_response_fini(&response);
     return result;
 }

@@ -1,4 +1,4 @@
-/* Helpers shared by `apply`, `diff` and `plan`. */
+/* Helpers shared by `apply` and `diff`. */
 #ifndef SHOAL_CLI_OBJECTS_APPLY_H
 #define SHOAL_CLI_OBJECTS_APPLY_H
 
@@ -15,5 +15,9 @@ int apply_dry_run(struct client *client, const struct manifest_object *item, jso
                   struct error *error);
 /* Removes the status and the server-managed metadata, which change with every write. */
 void apply_strip(json_t *object);
+
+/* Prints which pods would start, be replaced and stop if the workload `key` became `wanted`. */
+int plan_print(const struct cli *cli, struct client *client, const struct model_key *key,
+               const json_t *wanted, struct error *error);
 
 #endif

@@ -1,4 +1,4 @@
-/* shoal history: lists the stored versions of an object. */
+/* shoal admin history: lists the stored versions of an object. */
 #include "base/json_foreach.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -43,7 +43,7 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
     int result = resources_resolve(cli, arguments, &resources, &error);
     if (result == 0 && (resources.count != 1 || resources.items[0].name == NULL)) {
         resources_fini(&resources);
-        return cli_usage_error(cli, arguments, "specify an object: shoal history KIND NAME");
+        return cli_usage_error(cli, arguments, "specify an object: shoal admin history KIND NAME");
     }
     if (result == 0) {
         resource_path(resources.items[0].kind, resource_namespace(arguments),
@@ -60,15 +60,15 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 const struct cli_command command_history = {
-    .name = "history",
+    .name = "admin history",
     .synopsis = "KIND NAME | KIND/NAME",
     .summary = "Show the version history of a resource",
     .description =
         "Lists up to ten earlier versions that the agent remembers. Replaced means that the next\n"
         "writer had seen the version. ConflictLost means that a concurrent write on another node\n"
         "won; use -o json to recover the lost content.",
-    .examples = "shoal history deployment web\n"
-                "shoal history deploy/web -o json",
+    .examples = "shoal admin history deployment web\n"
+                "shoal admin history deploy/web -o json",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,

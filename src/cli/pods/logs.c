@@ -5,6 +5,7 @@
 #include "client/resource.h"
 #include "log_merge.h"
 #include "logs_selection.h"
+#include "model/pipeline/pipeline.h"
 #include "model/units/timestamp.h"
 #include "output/output.h"
 
@@ -18,7 +19,28 @@ static const struct cli_option options[] = {
      .letter = 'l',
      .value = "LABELS",
      .help = "Print logs of all pods that match this label selector"},
-    LOGS_OPTIONS,
+    CLI_OPTION_NAMESPACE,
+    CLI_OPTION_CONTAINER,
+    {.name = "all-containers", .help = "Include init and ephemeral containers"},
+    {.name = "follow", .letter = 'f', .help = "Stream new output, including that of new pods"},
+    {.name = "previous",
+     .letter = 'p',
+     .help = "Print the logs of the container's previous instance"},
+    {.name = "tail",
+     .value = "LINES",
+     .help = "Number of recent lines per log (default: all, or 10 with -l alone)"},
+    {.name = "since",
+     .value = "DURATION",
+     .help = "Only lines newer than this, such as 5m or 24h; includes replaced pods"},
+    {.name = "since-time",
+     .value = "TIME",
+     .help = "Only lines after this time, such as 2026-01-31T12:00:00Z"},
+    {.name = "timestamps", .help = "Prefix each line with its timestamp"},
+    {.name = "prefix",
+     .help = "Prefix each line with its pod and container (default: if there are several)"},
+    {.name = "max-log-requests",
+     .value = "N",
+     .help = "Maximum number of concurrent log streams (default: 50)"},
     {.name = NULL},
 };
 
@@ -189,8 +211,9 @@ static int show(struct cli *cli, struct client *client, const struct cli_argumen
     return show_many(cli, client, arguments, selection, query, error);
 }
 
-int logs_run(struct cli *cli, const struct cli_arguments *arguments,
-             struct logs_selection *selection)
+/* Prints the logs of `selection`, which has a source and `tail`, and frees it. */
+static int logs_run(struct cli *cli, const struct cli_arguments *arguments,
+                    struct logs_selection *selection)
 {
     struct error error = ERROR_INIT;
     struct client *client = NULL;
@@ -225,6 +248,11 @@ static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "specify one pod, KIND/NAME, or -l LABELS");
     if (wanted == 1 && logs_selection_parse(&selection, cli_operand(arguments, 0), &error) < 0)
         return cli_fail(cli, &error);
+    buf_auto_t steps = BUF_INIT;
+    if (selection.kind == &model_kind_pipelinerun) {
+        buf_printf(&steps, MODEL_LABEL_RUN "=%s", selection.name);
+        selection = (struct logs_selection){.selector = buf_text(&steps), .tail = -1};
+    }
     return logs_run(cli, arguments, &selection);
 }
 

@@ -20,7 +20,8 @@ int logs_selection_parse(struct logs_selection *selection, const char *typed, st
         return -1;
     selection->pod = selection->kind->standalone ? slash + 1 : NULL;
     selection->name = slash + 1;
-    if (selection->pod == NULL && !pod_select_supports(selection->kind))
+    if (selection->pod == NULL && selection->kind != &model_kind_pipelinerun &&
+        !pod_select_supports(selection->kind))
         return error_set(error, ERROR_INVALID,
                          "specify a pod, workload or service: %s have no containers",
                          selection->kind->plural);

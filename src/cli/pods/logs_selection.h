@@ -54,31 +54,4 @@ void logs_selection_fini(struct logs_selection *selection);
 int logs_select_history(struct client *client, struct logs_selection *selection, const char *query,
                         FILE *err, struct error *error);
 
-/* ---- logs.c */
-/* Options shared by `shoal logs` and `shoal pipeline logs`. */
-/* clang-format off */
-#define LOGS_OPTIONS                                                                               \
-    CLI_OPTION_NAMESPACE, CLI_OPTION_CONTAINER,                                                    \
-    {.name = "all-containers", .help = "Include init and ephemeral containers"},                   \
-    {.name = "follow", .letter = 'f', .help = "Stream new output, including that of new pods"},    \
-    {.name = "previous", .letter = 'p',                                                            \
-     .help = "Print the logs of the container's previous instance"},                               \
-    {.name = "tail", .value = "LINES",                                                             \
-     .help = "Number of recent lines per log (default: all, or 10 with -l alone)"},                \
-    {.name = "since", .value = "DURATION",                                                         \
-     .help = "Only lines newer than this, such as 5m or 24h; includes replaced pods"},             \
-    {.name = "since-time", .value = "TIME",                                                        \
-     .help = "Only lines after this time, such as 2026-01-31T12:00:00Z"},                          \
-    {.name = "timestamps", .help = "Prefix each line with its timestamp"},                         \
-    {.name = "prefix",                                                                             \
-     .help = "Prefix each line with its pod and container (default: if there are several)"},       \
-    {.name = "max-log-requests", .value = "N",                                                     \
-     .help = "Maximum number of concurrent log streams (default: 50)"}
-/* clang-format on */
-struct cli;
-/* Prints the logs and returns the exit code. The caller sets the source and `tail` in `selection`;
- * this function fills in the rest and frees it. */
-int logs_run(struct cli *cli, const struct cli_arguments *arguments,
-             struct logs_selection *selection);
-
 #endif

@@ -1,4 +1,4 @@
-/* shoal quarantine list and release: manage objects that crashed an agent. */
+/* shoal admin quarantine list and release: manage objects that crashed an agent. */
 #include "quarantine.h"
 
 #include "base/json_foreach.h"
@@ -65,7 +65,7 @@ static int run_release(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_usage_error(cli, arguments, "specify an ID from `shoal quarantine list`");
+        return cli_usage_error(cli, arguments, "specify an ID from `shoal admin quarantine list`");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++) {
@@ -77,7 +77,7 @@ static int run_release(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 const struct cli_command command_quarantine_list = {
-    .name = "quarantine list",
+    .name = "admin quarantine list",
     .synopsis = "",
     .summary = "List the objects that crashed an agent",
     .description =
@@ -90,7 +90,7 @@ const struct cli_command command_quarantine_list = {
 };
 
 const struct cli_command command_quarantine_release = {
-    .name = "quarantine release",
+    .name = "admin quarantine release",
     .synopsis = "ID...",
     .summary = "Remove quarantine records, for example after an upgrade",
     .description =

@@ -1,4 +1,5 @@
-/* shoal set-aside list, restore and discard: manage objects deleted while a node was offline. */
+/* shoal admin set-aside list, restore and discard: manage objects deleted while a node was offline.
+ */
 #include "base/json_foreach.h"
 #include "cli_internal.h"
 #include "client/client.h"
@@ -50,7 +51,7 @@ static int change_each(struct cli *cli, const struct cli_arguments *arguments, c
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_usage_error(cli, arguments, "specify a KEY from `shoal set-aside list`");
+        return cli_usage_error(cli, arguments, "specify a KEY from `shoal admin set-aside list`");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++) {
@@ -87,7 +88,7 @@ static const struct cli_option discard_options[] = {
 };
 
 const struct cli_command command_set_aside_list = {
-    .name = "set-aside list",
+    .name = "admin set-aside list",
     .synopsis = "",
     .summary = "List objects that were deleted while this node was offline",
     .description =
@@ -100,7 +101,7 @@ const struct cli_command command_set_aside_list = {
 };
 
 const struct cli_command command_set_aside_restore = {
-    .name = "set-aside restore",
+    .name = "admin set-aside restore",
     .synopsis = "KEY...",
     .summary = "Recreate objects that this node set aside",
     .description =
@@ -113,7 +114,7 @@ const struct cli_command command_set_aside_restore = {
 };
 
 const struct cli_command command_set_aside_discard = {
-    .name = "set-aside discard",
+    .name = "admin set-aside discard",
     .synopsis = "KEY... | --all",
     .summary = "Delete the copies of objects that this node set aside",
     .description = "Volume data is not affected.",

@@ -1,20 +1,14 @@
-/* shoal pipeline run, list and logs. */
+/* shoal pipeline run: creates a PipelineRun. */
 #include "pipeline.h"
 
 #include <string.h>
 
-#include "base/json_foreach.h"
 #include "base/memory_auto.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
-#include "model/units/timestamp.h"
-#include "output/table.h"
-#include "pods/logs_selection.h"
 
 #define POLL_MS 250
-
-/* ---- Run */
 
 static const struct cli_option run_options[] = {
     CLI_OPTION_NAMESPACE,
@@ -118,120 +112,12 @@ const struct cli_command command_pipeline_run = {
     .synopsis = "NAME [--set PARAMETER=VALUE]...",
     .summary = "Run a pipeline",
     .description = "Creates a PipelineRun, which records the steps, parameters and results.\n"
-                   "Use `shoal describe pipelinerun NAME` to see its progress.",
+                   "Use `shoal describe pipelinerun NAME` to see its progress, and\n"
+                   "`shoal logs pipelinerun/NAME` for the logs of its steps.",
     .examples = "shoal pipeline run churn\n"
                 "shoal pipeline run churn --set epochs=20 --set rate=0.01 --wait",
     .options = run_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_run,
-};
-
-/* ---- List */
-
-/* Returns how many steps reused the result of an earlier run. */
-static size_t count_reused(const json_t *run)
-{
-    size_t count = 0;
-    JSON_ARRAY_FOREACH (step, field_at(run, "status.steps"))
-        count += json_object_get(step, "reused") != NULL;
-    return count;
-}
-
-static void add_pipeline(const struct cli *cli, const json_t *pipeline, const json_t *runs,
-                         struct table *table)
-{
-    const char *name = field_text(pipeline, "metadata.name");
-    const json_t *last = NULL;
-    size_t count = 0;
-    char age[TIMESTAMP_TEXT_BYTES_MAX];
-    JSON_ARRAY_FOREACH (run, runs) {
-        if (strcmp(field_text(run, "spec.pipeline"), name) != 0)
-            continue;
-        count++;
-        if (strcmp(field_text(run, "metadata.creationTimestamp"),
-                   field_text(last, "metadata.creationTimestamp")) > 0)
-            last = run;
-    }
-    const char *phase = field_text(last, "status.phase");
-    table_cell(table, TONE_BOLD, "%s", name);
-    table_cell(table, TONE_NONE, "%zu", json_array_size(field_at(pipeline, "spec.steps")));
-    table_cell(table, TONE_NONE, "%zu", count);
-    table_cell(table, TONE_NONE, "%s", field_text(last, "metadata.name"));
-    table_cell(table, strcmp(phase, "Failed") == 0 ? TONE_BAD : TONE_NONE, "%s", phase);
-    if (last == NULL)
-        table_cell(table, TONE_NONE, "%s", "");
-    else
-        table_cell(table, TONE_NONE, "%zu", count_reused(last));
-    table_cell(table, TONE_NONE, "%s",
-               last == NULL ? ""
-                            : timestamp_format_age(field_text(last, "metadata.creationTimestamp"),
-                                                   cli->io.now_wall_ms(), age));
-}
-
-static int run_list(struct cli *cli, const struct cli_arguments *arguments)
-{
-    const char *namespace_name = resource_namespace(arguments);
-    struct error error = ERROR_INIT;
-    struct client *client = NULL;
-    json_auto_t *pipelines = NULL, *runs = NULL;
-    table_auto_t table = TABLE_INIT;
-    if (cli_connect(cli, arguments, &client, &error) < 0 ||
-        resource_list(client, &model_kind_pipeline, namespace_name, &pipelines, &error) < 0 ||
-        resource_list(client, &model_kind_pipelinerun, namespace_name, &runs, &error) < 0)
-        return cli_fail(cli, &error);
-    TABLE_COLUMNS(&table, "NAME", "STEPS", "RUNS", "LAST RUN", "STATUS", "REUSED", "AGE");
-    JSON_ARRAY_FOREACH (pipeline, pipelines)
-        add_pipeline(cli, pipeline, runs, &table);
-    table_print_or(&table, cli, cli->io.out, "No pipelines found. See `shoal explain pipeline`.");
-    return CLI_OK;
-}
-
-const struct cli_command command_pipeline_list = {
-    .name = "pipeline list",
-    .synopsis = "",
-    .summary = "List pipelines and their latest runs",
-    .description = "REUSED is the number of steps in the last run that reused earlier results.\n"
-                   "`shoal get pipelineruns` lists all runs.",
-    .options = cli_options_namespace,
-    .remote = true,
-    .run = run_list,
-};
-
-/* ---- Logs */
-
-static const struct cli_option logs_options[] = {LOGS_OPTIONS, {.name = NULL}};
-
-static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
-{
-    size_t count = cli_operands_count(arguments);
-    buf_auto_t text = BUF_INIT;
-    struct logs_selection selection = {.tail = -1};
-    if (count < 1 || count > 2)
-        return cli_usage_error(cli, arguments, "specify a run and optionally a step");
-    if (count == 1 && cli_flag(arguments, "follow", false))
-        return cli_usage_error(cli, arguments, "--follow requires a step");
-    const char *run = cli_operand(arguments, 0);
-    if (count == 1) {
-        buf_printf(&text, MODEL_LABEL_RUN "=%s", run);
-        selection.selector = buf_text(&text);
-    } else {
-        buf_printf(&text, "%s-%s", run, cli_operand(arguments, 1));
-        selection.kind = &model_kind_job;
-        selection.name = buf_text(&text);
-    }
-    return logs_run(cli, arguments, &selection);
-}
-
-const struct cli_command command_pipeline_logs = {
-    .name = "pipeline logs",
-    .synopsis = "RUN [STEP]",
-    .summary = "Print the logs of a pipeline run",
-    .description = "Without STEP, merges the logs of all steps in timestamp order.",
-    .examples = "shoal pipeline logs churn-x8k2p\n"
-                "shoal pipeline logs churn-x8k2p train -f",
-    .options = logs_options,
-    .operands = CLI_OPERANDS_OTHER,
-    .remote = true,
-    .run = run_logs,
 };

@@ -67,7 +67,7 @@ int record_corrupt(const char *state_path, const char *what, struct error *error
         error, ERROR_CORRUPT,
         "%s is damaged (%s). Nothing was changed. If the cluster has other nodes, move only this "
         "file away and start the agent with --join: it resynchronizes and recovers its volumes. "
-        "Otherwise run `shoal state restore`. Keep the rest of the directory, which holds the "
-        "volumes",
+        "Otherwise run `shoal admin state restore`. Keep the rest of the directory, which holds "
+        "the volumes",
         state_path, what);
 }

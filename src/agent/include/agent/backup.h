@@ -1,4 +1,4 @@
-/* Offline backup and restore: the file operations of `shoal state` and `shoal restore`. */
+/* Offline backup and restore: the file operations of `shoal admin state` and `shoal restore`. */
 #ifndef SHOAL_AGENT_BACKUP_H
 #define SHOAL_AGENT_BACKUP_H
 

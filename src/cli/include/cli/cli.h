@@ -41,11 +41,12 @@ struct cli_program {
     int (*fetch)(const struct cli_fetch *fetch, struct buf *body, struct error *error);
     /* Implements `shoal image push`, and appends the manifest's digest. */
     int (*image_push)(const struct cli_push *push, struct buf *digest, struct error *error);
-    /* Implements `shoal state save --data-dir`: writes the state of a stopped agent to a new file.
+    /* Implements `shoal admin state save --data-dir`: writes the state of a stopped agent to a new
+     * file.
      */
     int (*backup_offline)(const char *data_dir, const char *file, bool with_keys,
                           struct error *error);
-    /* Implements `shoal state restore`; see agent/backup.h. */
+    /* Implements `shoal admin state restore`; see agent/backup.h. */
     int (*restore_offline)(const char *data_dir, const char *file, bool force, bool *new_identity,
                            struct buf *ret_unopened, struct error *error);
     int (*backup_each_object)(const char *file, const char *data_dir,

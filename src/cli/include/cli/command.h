@@ -55,7 +55,6 @@ enum cli_operands {
 
 struct cli_command {
     const char *name;        /* Such as "get" or "gossip status". */
-    const char *alias;       /* An alias that help does not list, or NULL. */
     const char *synopsis;    /* Operands shown in help, such as "KIND [NAME...]"; "" for none. */
     const char *summary;     /* One line, with no final period. */
     const char *description; /* Paragraphs, with no final newline. */

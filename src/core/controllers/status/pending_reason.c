@@ -207,7 +207,7 @@ const char *control_why(const struct control *control, const struct control_view
                         pending->mirror.slot, text, text_bytes_max);
     memcpy(slot.workload_uid, workload_uid, sizeof(slot.workload_uid));
     if (workload != NULL && workload->frozen) {
-        buf_append_text(&why, "the workload is quarantined; see shoal quarantine list");
+        buf_append_text(&why, "the workload is quarantined; see shoal admin quarantine list");
     } else if (workload == NULL || !workload->spec_valid) {
         buf_append_text(&why, "the workload is unknown on this node");
     } else {

@@ -122,7 +122,7 @@ static void report(struct core *core)
     if (count > 0)
         (void)snprintf(message, sizeof(message),
                        "%s%zu object%s deleted while this node was away and %s set aside; run "
-                       "`shoal set-aside list` on this node, then discard or restore %s",
+                       "`shoal admin set-aside list` on this node, then discard or restore %s",
                        count == STORE_SET_ASIDE_MAX ? "at least " : "", count,
                        count == 1 ? " was" : "s were", count == 1 ? "is" : "are",
                        count == 1 ? "it" : "them");

@@ -34,7 +34,8 @@ bool archive_take_request(struct core *core, const struct core_request *request)
         restore(core, request, copy->body);
     } else {
         effects_reply(core->effects, request->id, ERROR_NOT_FOUND, nothing,
-                      "%s is not set aside on this node; see `shoal set-aside list`", request->key);
+                      "%s is not set aside on this node; see `shoal admin set-aside list`",
+                      request->key);
     }
     return true;
 }
