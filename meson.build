@@ -7,6 +7,9 @@ project('shoal', 'c',
 cc = meson.get_compiler('c')
 fs = import('fs')
 static_exe = get_option('static_exe')
+client_only = get_option('client_only') # See docs/adr/0231-portable-client.md.
+is_linux = host_machine.system() == 'linux'
+assert(is_linux or client_only, 'The agent runs only on Linux: pass -Dclient_only=true')
 
 add_project_arguments(cc.get_supported_arguments([
   '-Wconversion', '-Wsign-conversion', '-Wshadow', '-Wvla', '-Wstrict-prototypes',
@@ -18,7 +21,7 @@ add_project_arguments(cc.get_supported_arguments([
 add_project_arguments(cc.get_supported_arguments([
   '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection=full', '-mbranch-protection=standard']),
   language: 'c')
-add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
+add_project_link_arguments(is_linux ? '-Wl,-z,relro,-z,now,-z,noexecstack' : '-Wl,-dead_strip', language: 'c')
 if get_option('optimization') != '0' and get_option('b_sanitize') == 'none' # Fortified calls bypass ASan's interceptors.
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
 endif
@@ -33,29 +36,34 @@ core_args = get_option('optimization') == '0' and get_option('b_sanitize') != 'n
 
 # Third-party libraries. docs/development/dependencies.md explains why each one is needed.
 sodium_dep = dependency('libsodium', static: static_exe)
-msgpack_dep = dependency('msgpack', 'msgpack-c', static: static_exe)
 yaml_dep = dependency('yaml-0.1', static: static_exe)
 jansson_dep = dependency('jansson', static: static_exe)
 uv_dep = dependency(static_exe ? 'libuv-static' : 'libuv', static: static_exe)
-lmdb_dep = dependency('lmdb', static: static_exe)
+if not is_linux # uv.h includes <mach/mach.h> without need, and that declares another panic().
+  uv_dep = declare_dependency(dependencies: uv_dep, compile_args: '-D_MACH_H_')
+endif
 crypto_dep = dependency('libcrypto', static: static_exe)
 ssl_dep = dependency('libssl', static: static_exe)
-nghttp2_dep = dependency('libnghttp2', static: static_exe)
-xcrypt_dep = dependency('libxcrypt', static: static_exe)
-seccomp_dep = dependency('libseccomp', static: static_exe)
-cap_dep = dependency('libcap', static: static_exe)
-cgroup_dep = dependency('libcgroup', static: static_exe)
-# Debian 12's c-ares lacks the replacements for the functions that newer versions deprecate.
-cares_dep = declare_dependency(dependencies: dependency('libcares', static: static_exe), compile_args: '-DCARES_NO_DEPRECATED')
-nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-genl-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]
 zlib_dep = dependency('zlib', static: static_exe)
-zstd_dep = dependency('libzstd', static: static_exe)
-lzma_dep = dependency('liblzma', static: static_exe)
-bzip2_dep = cc.find_library('bz2', static: static_exe, has_headers: 'bzlib.h')
 # pkg-config would pull libxml2 and ICU (35 MB) into a static link, but only the tar format is used. The tar writer shares an
 # object file with the table of all formats, which --gc-sections discards together with its undefined references.
-archive_dep = static_exe ? declare_dependency(dependencies: cc.find_library('archive', static: true),
+archive_dep = static_exe and is_linux ? declare_dependency(dependencies: cc.find_library('archive', static: true),
   link_args: '-Wl,--gc-sections') : dependency('libarchive')
+if not client_only
+  msgpack_dep = dependency('msgpack', 'msgpack-c', static: static_exe)
+  lmdb_dep = dependency('lmdb', static: static_exe)
+  nghttp2_dep = dependency('libnghttp2', static: static_exe)
+  xcrypt_dep = dependency('libxcrypt', static: static_exe)
+  seccomp_dep = dependency('libseccomp', static: static_exe)
+  cap_dep = dependency('libcap', static: static_exe)
+  cgroup_dep = dependency('libcgroup', static: static_exe)
+  # Debian 12's c-ares lacks the replacements for the functions that newer versions deprecate.
+  cares_dep = declare_dependency(dependencies: dependency('libcares', static: static_exe), compile_args: '-DCARES_NO_DEPRECATED')
+  nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-genl-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]
+  zstd_dep = dependency('libzstd', static: static_exe)
+  lzma_dep = dependency('liblzma', static: static_exe)
+  bzip2_dep = cc.find_library('bz2', static: static_exe, has_headers: 'bzlib.h')
+endif
 
 shoal_inc = include_directories('include')
 
@@ -77,6 +85,12 @@ modules = [
   'sim',
   'cmd',
 ]
+if client_only
+  modules = [
+    'base', 'base/os', 'format/http1', 'format/websocket', 'format/tar', 'format/dockerfile', 'format/jwt', 'model',
+    'node/image', 'node/http', 'node/registry', 'cli/compose', 'cli', 'cmd',
+  ]
+endif
 # A large module lists its sources as `combine ? units : files(...)`. See docs/adr/0150-unity-builds.md.
 combine = get_option('combine_sources')
 generate_unity = find_program('scripts/generate-unity')
@@ -93,4 +107,6 @@ foreach module : modules
   subdir('src' / module)
 endforeach
 subdir('docs')
-subdir('tests')
+if is_linux
+  subdir('tests')
+endif

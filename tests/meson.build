@@ -4,6 +4,12 @@ add_test_setup('patient', is_default: true, env: ['CK_TIMEOUT_MULTIPLIER=5'])
 check_dep = declare_dependency(dependencies: dependency('check'), link_args: '-Wl,--wrap=_mark_point',
   link_with: static_library('mark_point', 'lib/mark_point.c'))
 
+if client_only
+  subdir('cli/compose')
+  subdir('cli')
+  subdir_done()
+endif
+
 worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
   link_args: '-Wl,--wrap=worker_start,--wrap=worker_stop')
 

@@ -18,6 +18,7 @@ jobs:
         with:
           persist-credentials: false
       - run: .ci/in-debian .ci/run
+      - uses: mamba-org/setup-micromamba@v2 # For zig, which compiles the client for macOS.
       - run: .ci/in-debian scripts/package
       - uses: actions/upload-artifact@v4
         with:

@@ -6,7 +6,9 @@
 #   --dir    default: /usr/local/bin for root, and ~/.local/bin for other users
 #   --url    where the files of the release are, such as a mirror
 #   --key    the public key that must have signed the release, instead of the one below
-#   --arch   default: that of this machine. It needs --dir
+#   --arch   gets the binary for Linux hosts of that architecture. It needs --dir
+#
+# On macOS, it installs only the client.
 
 # The braces make the shell read the whole script first, so that an interrupted download runs nothing.
 {
@@ -40,9 +42,11 @@
         [ -n "$directory" ] || [ "$(id -u)" = 0 ] || directory=$HOME/.local/bin
         directory=${directory:-/usr/local/bin}
         case ${architecture:-$(uname -sm)} in
-        amd64 | 'Linux x86_64') architecture=amd64 ;;
-        arm64 | 'Linux aarch64') architecture=arm64 ;;
-        *) fail "Shoal runs on Linux on amd64 or arm64, not on ${architecture:-$(uname -sm)}" ;;
+        amd64 | 'Linux x86_64') platform=linux-amd64 ;;
+        arm64 | 'Linux aarch64') platform=linux-arm64 ;;
+        'Darwin x86_64') platform=darwin-amd64 ;;
+        'Darwin arm64') platform=darwin-arm64 ;;
+        *) fail "Shoal runs on Linux and macOS on amd64 or arm64, not on ${architecture:-$(uname -sm)}" ;;
         esac
     }
 
@@ -56,12 +60,14 @@
         fi || fail "cannot download ${url%/}/$1"
     }
 
+    checksum() { if command -v sha256sum >/dev/null; then sha256sum "$1"; else shasum -a 256 "$1"; fi; }
+
     # The archive's name contains the version, so the signed checksums of an older release are rejected too.
     verify() {
         printf 'shoal %s\n' "$key" >"$work/allowed_signers"
         ssh-keygen -Y verify -f "$work/allowed_signers" -I shoal -n shoal-release -s "$work/SHA256SUMS.sig" <"$work/SHA256SUMS" ||
             fail "the signature of SHA256SUMS is not valid; nothing was installed"
-        (cd "$work" && grep -Fqx -- "$(sha256sum "$1")" SHA256SUMS) ||
+        (cd "$work" && grep -Fqx -- "$(checksum "$1")" SHA256SUMS) ||
             fail "$1 does not match its signed checksum; nothing was installed"
     }
 
@@ -75,17 +81,20 @@
     work=$(mktemp -d -- "$directory/.shoal.XXXXXX") || fail "cannot write to $directory; choose another directory with --dir"
     trap 'rm -rf -- "$work"' EXIT
     trap 'exit 1' HUP INT TERM
-    name=shoal-$version-linux-$architecture
+    name=shoal-$version-$platform
     for file in SHA256SUMS SHA256SUMS.sig "$name.tar.gz"; do download "$file"; done
     verify "$name.tar.gz"
     tar -xzOf - "$name/shoal" <"$work/$name.tar.gz" >"$work/shoal"
     chmod 755 "$work/shoal"
-    mv -fT -- "$work/shoal" "$directory/shoal"
+    mv -f -- "$work/shoal" "$directory/"
 
     echo "Installed shoal $version as $directory/shoal."
     case :$PATH: in
     *:"$directory":*) ;;
     *) echo "That directory is not in your PATH. To add it, run: export PATH=\"$directory:\$PATH\"" ;;
     esac
-    echo "To create a cluster, run: shoal node add USER@HOST"
+    case $platform in
+    darwin-*) echo "This is only the client, and it has not been tested on macOS. To begin, run: shoal help kubeconfig merge" ;;
+    *) echo "To create a cluster, run: shoal node add USER@HOST" ;;
+    esac
 }

@@ -101,7 +101,7 @@ _machines_pick_home() {
 # --- setup ------------------------------------------------------------------------------------------------------
 
 # machines_make N: creates the switch, and boots and connects m1..mN. If SHOAL_BIN exists, it is installed on them as
-# `shoal`.
+# `shoal`. If SHOAL_CLIENT_BIN is set, the last machine gets that binary instead.
 machines_make() {
     local -i count=$1 number
     _machines_count=$count
@@ -116,6 +116,10 @@ machines_make() {
     for ((number = 1; number <= count; number++)); do
         _machine_finish_boot "m$number"
     done
+    if [[ -n ${SHOAL_CLIENT_BIN:-} ]]; then
+        cp -- "$SHOAL_CLIENT_BIN" "$MACHINES_DIR/bin/client"
+        machine_exec "m$count" mount --bind /opt/shoal/bin/client /opt/shoal/bin/shoal
+    fi
 }
 
 machine_names() {

@@ -52,6 +52,30 @@ packages_unpack_for() {
         --skip=essential/unlink --skip=cleanup/apt/cache --include="$names" bookworm "$dir"
 }
 
+# packages_source DIR NAME: unpacks a source package into DIR, with Debian's patches, unless DIR exists. The host's
+# package lists are not changed.
+packages_source() {
+    local state=$SHOAL_CACHE/apt-sources version
+    local -a options=(-o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=/nonexistent
+        -o Dir::State::Lists="$state/lists" -o Dir::Cache="$state/cache")
+    [[ ! -d $1 ]] || return 0
+    packages_install dpkg-dev
+    _apt_lists_present || _apt_update
+    mkdir -p "$state/lists/partial" "$(dirname -- "$1")"
+    # shellcheck disable=SC2016 # apt expands these.
+    apt-get indextargets --format 'deb-src $(REPO_URI) $(RELEASE) main' 'Origin: Debian' | awk '!seen[$0]++' >"$state/sources.list"
+    quietly "$SHOAL_CACHE/apt-update.log" _apt_run "${options[@]}" update
+    for version in $(apt-cache "${options[@]}" showsrc --only-source "$2" | sed -n 's/^Version: //p' | sort -Vru); do
+        rm -rf -- "$state/download" && mkdir "$state/download"
+        if (cd "$state/download" && _apt "$SHOAL_CACHE/apt.log" "${options[@]}" source --only-source "$2=$version"); then
+            mv -- "$state"/download/*/ "$1"
+            return
+        fi
+        warn "warning: cannot download the source of $2 $version; trying an older version"
+    done
+    die "cannot download the source of $2: see $SHOAL_CACHE/apt.log"
+}
+
 # packages_conda DIR SPEC...: installs programs that Debian lacks from conda-forge into DIR/bin. Requires micromamba.
 packages_conda() {
     [[ ! -d $1/bin ]] || return 0

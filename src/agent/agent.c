@@ -46,6 +46,7 @@
 #include "network/services.h"
 #include "pods/pods.h"
 #include "podspec/devices.h"
+#include "registry/registry.h"
 #include "scrapes/scrapes.h"
 #include "scrapes/usage.h"
 #include "seal/random.h"
@@ -482,7 +483,7 @@ int agent_run(const struct agent_options *options, struct error *error)
         filled.log_dir =
             strcmp(filled.data_dir, AGENT_DATA_DIR_DEFAULT) == 0 ? AGENT_LOG_DIR_DEFAULT : log_dir;
     if (filled.registries_file == NULL)
-        filled.registries_file = AGENT_REGISTRIES_FILE_DEFAULT;
+        filled.registries_file = REGISTRY_CONFIG_FILE;
     if (filled.cgroup_parent == NULL)
         filled.cgroup_parent = "shoal";
     struct agent *agent = MEM_NEW(struct agent);

@@ -1,6 +1,7 @@
 /* Hints that map the commands of kubectl, docker and earlier releases to their equivalents. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "cli_internal.h"
 
 static const struct {
@@ -48,10 +49,16 @@ static const struct {
     {"taint", "`shoal edit node NAME` changes its spec.taints"},
 };
 
+/* These are unknown only to the client-only build. */
+static const char *const node_commands[] = {"agent", "doctor", "install",   "shutdown",
+                                            "sim",   "token",  "uninstall", NULL};
+
 const char *cli_command_hint(const char *word)
 {
     for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
         if (strcmp(hints[i].word, word) == 0)
             return hints[i].hint;
+    if (string_in_list(word, node_commands))
+        return "this binary has only the client, so run that command on a node";
     return NULL;
 }

@@ -3,7 +3,7 @@
  * 1. --server, --kubeconfig or --context
  * 2. $SHOAL_SERVER
  * 3. $KUBECONFIG
- * 4. the local agent, for root on a node
+ * 4. the local agent, for root on a node, except in the client-only build
  * 5. ~/.kube/config
  *
  * A kubeconfig often lists other clusters too. If the command line did not choose it, its server
@@ -61,6 +61,23 @@ static int use_kubeconfig(struct cli_target *target, const char *paths, const ch
     return 0;
 }
 
+static int require_context(const struct cli_command *command, struct error *error)
+{
+    return error_set(error, ERROR_INVALID,
+                     "`shoal %s` acts on one node: choose that node's context with --context",
+                     command->name);
+}
+
+static void reject_local_agent(const struct cli_command *command, struct error *error)
+{
+    if (command->acts_on_one_node)
+        (void)require_context(command, error);
+    else
+        (void)error_set(error, ERROR_NOT_FOUND,
+                        "no cluster is configured: create one with `shoal node add`, or see "
+                        "`shoal help kubeconfig merge`");
+}
+
 static void choose(const struct cli *cli, const struct cli_arguments *arguments,
                    struct cli_target *target)
 {
@@ -88,6 +105,8 @@ static void choose(const struct cli *cli, const struct cli_arguments *arguments,
         address = address != NULL ? address : environment(cli, "SHOAL_SERVER");
         server->address = address != NULL ? address : CLI_SERVER_DEFAULT;
         server->token_file = token_file != NULL ? token_file : environment(cli, "SHOAL_TOKEN_FILE");
+        if (address == NULL && cli->program->agent_binary == NULL)
+            reject_local_agent(arguments->command, &target->error);
     }
 }
 
@@ -102,6 +121,15 @@ bool cli_target_is_local(const struct cli *cli)
 {
     const char *address = cli->target->context.server.address;
     return cli->target->config == NULL && address != NULL && strncmp(address, "unix:", 5) == 0;
+}
+
+int cli_require_agent_code(const struct cli *cli, struct error *error)
+{
+    if (cli->program->agent_binary != NULL)
+        return 0;
+    return error_set(error, ERROR_UNSUPPORTED,
+                     "this binary has only the client, and cannot open the state of a node: run "
+                     "the command on a node");
 }
 
 static void report_wait(void *context, const char *reason)
@@ -141,9 +169,7 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
     }
     if (arguments->command->acts_on_one_node && target->config != NULL &&
         (cli_value(arguments, "context") == NULL || !target->context.is_node))
-        return error_set(error, ERROR_INVALID,
-                         "`shoal %s` acts on one node: choose that node's context with --context",
-                         arguments->command->name);
+        return require_context(arguments->command, error);
     if (target->context.provider.issuer_url != NULL && target->context.token.size_bytes == 0 &&
         get_id_token(cli, false, error) < 0)
         return -1;

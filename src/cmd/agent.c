@@ -8,6 +8,7 @@
 #include "cmd_internal.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
+#include "registry/registry.h"
 
 #define LOG_RETENTION_DEFAULT "7d"
 #define LOG_BUDGET_DEFAULT    "1Gi"
@@ -92,7 +93,7 @@ const struct cli_option agent_command_options[] = {
      .help = "Start from a rejected copy of a node's disk once the original is shut down"},
     {.name = "registries",
      .value = "FILE",
-     .help = "Registry mirrors, credentials and CAs (default: " AGENT_REGISTRIES_FILE_DEFAULT ")"},
+     .help = "Registry mirrors, credentials and CAs (default: " REGISTRY_CONFIG_FILE ")"},
     {.name = "prefetch-budget",
      .value = "SIZE",
      .help = "Disk space for images that a failover would need, such as 50Gi or 0 "

@@ -14,6 +14,7 @@ int main(int argc, char **argv)
         &command_doctor, &command_token,   &command_sim,      NULL};
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
+        .agent_binary = "/proc/self/exe",
         .print_build = build_info_print,
         .commands = commands,
         .transport_factory = transport_create,

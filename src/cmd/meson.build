@@ -1,35 +1,39 @@
 # The shoal executable. Everything except main() is in a library, so that tests/cmd can link it.
 cmd_inc = include_directories('.')
-cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, sim_dep, uv_dep]
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]
+commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
+  command: [find_program('commit.sh').full_path(), meson.project_source_root()])
+client_sources = files('fetch.c', 'push.c', 'transport_https.c', 'transport_unix.c')
+if client_only
+  shoal_exe = executable('shoal', 'client.c', client_sources, commit, c_args: cmd_args, install: true,
+    dependencies: [cli_dep, registry_dep, archive_dep, sodium_dep], link_args: get_option('strip') ? ['-s'] : [])
+  subdir_done()
+endif
+
+cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, sim_dep, uv_dep]
 service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])
 pods_service = custom_target('pods_service.h', input: 'shoal-pods.service', output: 'pods_service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_pods_service'])
 doctor_gpu_script = custom_target('doctor_gpu_script.h', input: 'doctor_gpu.py', output: 'doctor_gpu_script.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'doctor_gpu_script'])
-commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
-  command: [find_program('commit.sh').full_path(), meson.project_source_root()])
 cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'agent.c',
     'doctor.c',
     'doctor_gpu.c',
-    'fetch.c', 'firewall_firewalld.c',
+    'firewall_firewalld.c',
     'firewall_ufw.c',
     'firewalls.c',
     'install.c',
     'installation.c',
     'local_agent.c',
-    'push.c',
     'shutdown.c',
     'sim.c',
     'token.c',
     'transport.c',
-    'transport_https.c',
     'transport_tunnel.c',
-    'transport_unix.c',
     'uninstall.c',
-  ), commit,
+  ), client_sources, commit,
   include_directories: cmd_inc, dependencies: cmd_deps, c_args: cmd_args)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, dependencies: cmd_deps)
 

@@ -1,7 +1,6 @@
 /* Connects `shoal image push` to the registry client. */
 #include <unistd.h>
 
-#include "agent/agent.h"
 #include "cmd_internal.h"
 #include "registry/registry.h"
 
@@ -9,8 +8,7 @@ int image_push(const struct cli_push *push, struct buf *digest, struct error *er
 {
     char text[IMAGE_DIGEST_BYTES_MAX];
     const struct registry_options options = {
-        .config_file =
-            access(AGENT_REGISTRIES_FILE_DEFAULT, R_OK) == 0 ? AGENT_REGISTRIES_FILE_DEFAULT : NULL,
+        .config_file = access(REGISTRY_CONFIG_FILE, R_OK) == 0 ? REGISTRY_CONFIG_FILE : NULL,
         .docker_config_file = push->docker_config_file,
     };
     const struct registry_push request = {

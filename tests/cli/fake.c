@@ -282,7 +282,8 @@ static wall_ms_t fake_now(void)
     return FAKE_NOW_WALL_MS;
 }
 
-struct cli_program fake_program = {.version = "9.9", .transport_factory = fake_transport_make};
+struct cli_program fake_program = {
+    .version = "9.9", .agent_binary = "/proc/self/exe", .transport_factory = fake_transport_make};
 
 struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_count,
                               const char *const *arguments)

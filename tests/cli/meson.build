@@ -5,6 +5,9 @@ foreach name : ['apply_delete', 'arguments', 'client', 'create_edit', 'get', 'in
       dependencies: [cli_dep, http1_dep, os_dep, check_dep], c_args: gnu_source),
     suite: 'unit', timeout: 60)
 endforeach
+if client_only # The hints come from the API server.
+  subdir_done()
+endif
 test('cli/hints',
   executable('test_cli_hints', 'test_hints.c', include_directories: include_directories('../../src/api'),
     dependencies: [cli_dep, api_dep, os_dep, check_dep], c_args: gnu_source),

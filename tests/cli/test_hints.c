@@ -49,8 +49,10 @@ static const char *no_environment(const char *name)
 static void expect_accepted(const char *command)
 {
     static const struct cli_command *const no_commands[] = {NULL};
-    const struct cli_program program = {
-        .version = "", .commands = no_commands, .transport_factory = create_transport};
+    const struct cli_program program = {.version = "",
+                                        .agent_binary = "/proc/self/exe",
+                                        .commands = no_commands,
+                                        .transport_factory = create_transport};
     char *words = mem_strdup(command), *argv[WORDS_MAX + 1] = {NULL}, *rest = NULL, *output = NULL;
     size_t output_bytes = 0;
     int argc = 0;

@@ -258,6 +258,18 @@ START_TEST(impersonation_is_not_ignored)
 }
 END_TEST
 
+START_TEST(the_client_only_build_has_no_local_agent)
+{
+    fake_program.agent_binary = NULL;
+    struct fake_run run = fake_run_list(NULL, 0, (const char *const[]){"get", "pods", NULL});
+    ck_assert_ptr_nonnull(strstr(run.err, "no cluster is configured"));
+    fake_run_fini(&run);
+    run = fake_run_list(NULL, 0, (const char *const[]){"leave", NULL});
+    ck_assert_ptr_nonnull(strstr(run.err, "acts on one node"));
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/kubeconfig");
@@ -275,6 +287,7 @@ int main(void)
     tcase_add_test(tcase, merging_leaves_other_clusters_alone);
     tcase_add_test(tcase, merging_keeps_the_owner_and_replaces_only_files);
     tcase_add_test(tcase, impersonation_is_not_ignored);
+    tcase_add_test(tcase, the_client_only_build_has_no_local_agent);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -6,6 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
+#include "output/output.h"
 #include "output/table.h"
 #include "pods/service_port.h"
 #include "ssh/remote.h"
@@ -306,6 +307,19 @@ START_TEST(test_binary_architectures)
 }
 END_TEST
 
+START_TEST(test_order_of_names)
+{
+    static const char *const names[] = {"",   "0",   "09",    "1",      "9a",   "10",   "a",
+                                        "a-", "a-2", "a-2-9", "a-2-10", "a-10", "a-11", "a-b"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        for (size_t j = 0; j < sizeof(names) / sizeof(names[0]); j++) {
+            const int order = output_compare_names(names[i], names[j]);
+            ck_assert_msg((order < 0) == (i < j) && (order > 0) == (i > j), "%s, %s", names[i],
+                          names[j]);
+        }
+}
+END_TEST
+
 START_TEST(test_ssh_words)
 {
     static const char *const valid[] = {"host", "a.b@10.0.0.1", "ssh://me@[fe80::1%eth0]:2222"};
@@ -337,6 +351,7 @@ int main(void)
     ADD(test_ports_of_services, service_ports);
     ADD(test_upgrade_versions, upgrades);
     tcase_add_test(tcase, test_binary_architectures);
+    tcase_add_test(tcase, test_order_of_names);
     tcase_add_test(tcase, test_ssh_words);
     tcase_add_test(tcase, test_ages);
     tcase_add_test(tcase, test_fields);

@@ -9,8 +9,15 @@ compose_write() {
     sed "s|SLEEPER|image: 'shoal.example/busybox:1', command: sleep 1000, init: true|g
         s|SERVER|image: 'shoal.example/busybox:1', command: httpd -f -p 80, init: true|g" >"$MACHINES_DIR/shared/$1/compose.yaml"
 }
-# compose_run PROJECT COMMAND...
-compose_run() { machine_exec m1 env -C "$MACHINES_DIR/shared/$1" shoal "${@:2}" </dev/null; }
+# compose_run PROJECT COMMAND...: runs on a node, or on the workstation to test the client-only build.
+compose_run() {
+    local -a where=(m1 env)
+    if [[ -n ${SHOAL_CLIENT_BIN:-} ]]; then
+        where=(m6 env KUBECONFIG="$(mktemp -p "$MACHINES_DIR/shared")")
+        machine_exec m1 shoal kubeconfig >"${where[2]#*=}"
+    fi
+    machine_exec "${where[@]:0:2}" -C "$MACHINES_DIR/shared/$1" "${where[@]:2}" shoal "${@:2}" </dev/null
+}
 compose_pod() { pods m1 ".items[] | select(.metadata.labels.app == \"$1\" and .metadata.deletionTimestamp == null) | .metadata.uid"; }
 
 case_up_changes_only_what_the_file_changed() {

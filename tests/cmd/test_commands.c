@@ -32,8 +32,10 @@ static struct run run_list(const char *const *arguments)
 {
     static const struct cli_command *const commands[] = {&command_agent, &command_token,
                                                          &command_sim, NULL};
-    static const struct cli_program program = {
-        .version = "9.9", .commands = commands, .transport_factory = transport_create};
+    static const struct cli_program program = {.version = "9.9",
+                                               .agent_binary = "/proc/self/exe",
+                                               .commands = commands,
+                                               .transport_factory = transport_create};
     struct run run = {.code = -1};
     size_t out_bytes = 0;
     size_t err_bytes = 0;

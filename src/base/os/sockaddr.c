@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "os/platform.h"
+
 static const uint8_t ipv4_prefix[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
 int sockaddr_family(const struct address *address)
@@ -48,7 +50,7 @@ int sockaddr_socket(const struct address *address, int type, union sockaddr_any 
 {
     static const int off = 0;
     (void)sockaddr_from(address, sockaddr_family(address), ret_sockaddr);
-    int fd = socket(ret_sockaddr->sa.sa_family, type | SOCK_CLOEXEC, 0);
+    int fd = socket_open(ret_sockaddr->sa.sa_family, type);
     if (address_is_set(address))
         return fd;
     if (fd >= 0) /* Override net.ipv6.bindv6only. */
@@ -57,5 +59,5 @@ int sockaddr_socket(const struct address *address, int type, union sockaddr_any 
         return fd;
     ret_sockaddr->in =
         (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(address->port)};
-    return socket(AF_INET, type | SOCK_CLOEXEC, 0);
+    return socket_open(AF_INET, type);
 }

@@ -107,6 +107,8 @@ static int read_backup(struct selection *selection,
                        struct error *error)
 {
     const struct cli_arguments *arguments = selection->arguments;
+    if (selection->lines == NULL && cli_require_agent_code(selection->cli, error) < 0)
+        return -1;
     if (selection->lines == NULL)
         return selection->cli->program->backup_each_object(
             cli_operand(arguments, 0), cli_value(arguments, "data-dir"), take, selection, error);

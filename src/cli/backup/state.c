@@ -8,6 +8,7 @@
 #include "cli_internal.h"
 #include "client/client.h"
 #include "os/file.h"
+#include "os/platform.h"
 
 static const struct cli_option save_options[] = {
     {.name = "data-dir",
@@ -58,7 +59,7 @@ static int download_to(struct client *client, const char *file, bool with_keys, 
         result = error_set_errno(error, download.errnum, "cannot write %s", buf_text(&part));
     if (download.fd >= 0)
         (void)close(download.fd);
-    if (result == 0 && renameat2(AT_FDCWD, buf_text(&part), AT_FDCWD, file, RENAME_NOREPLACE) != 0)
+    if (result == 0 && file_rename_new(buf_text(&part), file) != 0)
         result = error_set_errno(error, errno, "cannot write %s", file);
     if (result != 0)
         (void)unlink(buf_text(&part));
@@ -78,6 +79,8 @@ static int run_state_save(struct cli *cli, const struct cli_arguments *arguments
     int result = 0;
     if (access(file, F_OK) == 0)
         result = error_set(&error, ERROR_EXISTS, "%s already exists; specify a new file", file);
+    else if (data_dir != NULL && cli_require_agent_code(cli, &error) < 0)
+        result = -1;
     else if (data_dir != NULL)
         result = cli->program->backup_offline(data_dir, file, with_keys, &error);
     else if ((result = cli_connect(cli, arguments, &client, &error)) == 0)
@@ -129,7 +132,8 @@ static int run_state_restore(struct cli *cli, const struct cli_arguments *argume
     bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one file from `shoal admin state save`");
-    if (cli->program->restore_offline(cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
+    if (cli_require_agent_code(cli, &error) < 0 ||
+        cli->program->restore_offline(cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
                                       cli_flag(arguments, "force", false), &new_identity, &unopened,
                                       &error) < 0)
         return cli_fail(cli, &error);

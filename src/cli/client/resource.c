@@ -211,7 +211,8 @@ static int by_name(const void *left, const void *right)
     const json_t *const *b = right;
     int order = strcmp(field_text(*a, "metadata.namespace"), field_text(*b, "metadata.namespace"));
     if (order == 0) /* Natural order puts web-2 before web-10. */
-        order = strverscmp(field_text(*a, "metadata.name"), field_text(*b, "metadata.name"));
+        order =
+            output_compare_names(field_text(*a, "metadata.name"), field_text(*b, "metadata.name"));
     if (order == 0)
         order = strcmp(field_text(*a, "metadata.uid"), field_text(*b, "metadata.uid"));
     return order;

@@ -12,6 +12,7 @@
 #include "dockerfile/dockerfile.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
+#include "os/platform.h"
 #include "os/thread.h"
 #include "pods/session.h"
 #include "tar/tarball.h"
@@ -176,7 +177,7 @@ int build_context_send(const struct build_context *context, struct cli *cli, str
     int fds[2];
     pthread_t thread;
     char digest[128] = "";
-    if (pipe2(fds, O_CLOEXEC) < 0)
+    if (pipe_open(fds) < 0)
         return error_set_errno(error, errno, "cannot create a pipe for the build context");
     (void)signal(SIGPIPE, SIG_IGN); /* The builder may fail before it has read everything. */
     struct packing packing = {.context = context, .err = cli->io.err, .fd = fds[1]};

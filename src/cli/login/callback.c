@@ -10,6 +10,7 @@
 #include "base/percent.h"
 #include "http1/forward.h"
 #include "os/file.h"
+#include "os/platform.h"
 
 #define CALLBACK_MINUTES 5
 /* Browsers open connections in advance, and may never use them. */
@@ -23,7 +24,7 @@ int callback_listen(struct buf *uri, struct error *error)
         const struct sockaddr_in address = {.sin_family = AF_INET,
                                             .sin_port = htons(ports[i]),
                                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-        int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        int fd = socket_open(AF_INET, SOCK_STREAM | SOCKET_NONBLOCK);
         if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
             bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 &&
             listen(fd, 8) == 0) {
@@ -76,7 +77,7 @@ int callback_await(int listener_fd, const char *state, struct buf *code, struct 
     while (uv_hrtime() < end_ns) {
         buf_auto_t target = BUF_INIT, given = BUF_INIT, reason = BUF_INIT, response = BUF_INIT;
         (void)poll(&(struct pollfd){listener_fd, POLLIN, 0}, 1, 1000);
-        fd_auto_t fd = accept4(listener_fd, NULL, NULL, SOCK_CLOEXEC);
+        fd_auto_t fd = accept(listener_fd, NULL, NULL);
         if (fd >= 0)
             callback_read(fd, &target);
         callback_parameter(bytes_of_buf(&target), "state=", &given);

@@ -136,7 +136,7 @@ static int compare(const void *left, const void *right)
     const struct sorted *b = right;
     int order = (a->key != NULL) - (b->key != NULL);
     if (order == 0 && json_is_string(a->key) && json_is_string(b->key))
-        order = strverscmp(json_text(a->key), json_text(b->key));
+        order = output_compare_names(json_text(a->key), json_text(b->key));
     else if (order == 0)
         order = (json_number_value(a->key) > json_number_value(b->key)) -
                 (json_number_value(a->key) < json_number_value(b->key));

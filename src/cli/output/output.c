@@ -115,11 +115,32 @@ void output_warning(struct cli *cli, const char *text)
     (void)fprintf(cli->io.err, "Warning: %s\n", buf_text(&plain));
 }
 
+/* Returns the number of digits of the number at `text`. A leading zero is not part of one. */
+static size_t number_length(const char *text)
+{
+    return text[0] != '0' ? strspn(text, "0123456789") : 0;
+}
+
+int output_compare_names(const char *a, const char *b)
+{
+    for (;;) {
+        const size_t a_digits = number_length(a), b_digits = number_length(b);
+        if (a_digits > 0 && b_digits > 0 && a_digits != b_digits)
+            return a_digits < b_digits ? -1 : 1;
+        const size_t length = a_digits > 0 && b_digits > 0 ? a_digits : 1;
+        const int order = strncmp(a, b, length);
+        if (order != 0 || a[0] == '\0')
+            return order;
+        a += length;
+        b += length;
+    }
+}
+
 /* Returns true if the reader has closed the pipe, which is not worth reporting. */
 static bool is_closed_pipe(FILE *file)
 {
     struct pollfd poll_fd = {.fd = fileno(file), .events = POLLOUT};
-    return poll(&poll_fd, 1, 0) == 1 && (poll_fd.revents & POLLERR) != 0;
+    return poll(&poll_fd, 1, 0) == 1 && (poll_fd.revents & (POLLERR | POLLHUP)) != 0;
 }
 
 int output_finish(struct cli *cli, int code)

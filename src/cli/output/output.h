@@ -14,6 +14,8 @@ const char *output_tone(const struct cli *cli, enum tone tone);
 void output_plain(struct buf *buf, const char *text);
 /* Returns the width of a UTF-8 string, counting one column per code point. */
 size_t output_width(const char *text);
+/* Like strcmp(), but compares numbers by value, so that web-9 comes before web-10. */
+int output_compare_names(const char *a, const char *b);
 
 /* Prints a line on stderr that the next call overwrites, but only on a terminal.
  * output_progress_end() erases it. */

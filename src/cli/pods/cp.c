@@ -1,7 +1,6 @@
 /* shoal cp: copies files to and from a container as a tar stream. A thread reads or writes the
  * local files, so that the event loop stays free for the stream. */
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 
 #include "base/memory.h"
 #include "client/resource.h"
+#include "os/platform.h"
 #include "os/thread.h"
 #include "session.h"
 #include "tar/tarball.h"
@@ -98,7 +98,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     buf_auto_t path = BUF_INIT;
     char *name = base_name(remote->path);
     struct files files = {.cli = cli, .path = local->path, .name = name, .packs = !out};
-    if (pipe2(fds, O_CLOEXEC) < 0)
+    if (pipe_open(fds) < 0)
         return error_set_errno(error, errno, "cannot create a pipe for copying files");
     (void)signal(SIGPIPE, SIG_IGN); /* Either end of the pipe may close first. */
     files.fd = fds[out ? 0 : 1];

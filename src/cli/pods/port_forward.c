@@ -121,7 +121,7 @@ static void send_channel(struct relay *relay, uint8_t channel, struct bytes data
 {
     buf_auto_t frame = BUF_INIT;
     uint8_t mask[4];
-    ASSERT(getrandom(mask, sizeof(mask), 0) == sizeof(mask));
+    ASSERT(getentropy(mask, sizeof(mask)) == 0);
     websocket_write(&frame, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data, mask);
     relay->transport->write(relay->stream, (struct bytes){frame.data, frame.size_bytes});
 }

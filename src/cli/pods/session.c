@@ -7,6 +7,7 @@
 
 #include <sys/ioctl.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 
 #include "base/assert.h"
 #include "base/percent.h"
@@ -30,7 +31,7 @@ struct session {
     struct error *failure; /* Receives the agent's error message. If NULL, that is printed. */
     bool input, terminal;
     int input_fd;
-    bool is_file; /* Regular files are always readable, and epoll rejects them. */
+    bool is_file; /* Always readable. epoll rejects a file, and kqueue does not report its end. */
     uv_poll_t poll;
     uv_signal_t resized;
     bool polling, listening; /* True if the corresponding handle is open. */
@@ -49,7 +50,7 @@ static void send_channel(struct session *session, uint8_t channel, struct bytes 
 {
     buf_auto_t frame = BUF_INIT;
     uint8_t mask[4];
-    ASSERT(getrandom(mask, sizeof(mask), 0) == sizeof(mask));
+    ASSERT(getentropy(mask, sizeof(mask)) == 0);
     websocket_write(&frame, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data, mask);
     client_send(session->client, (struct bytes){frame.data, frame.size_bytes});
 }
@@ -188,10 +189,15 @@ static int open_input(struct session *session, struct error *error)
         session->listening = true;
         (void)uv_signal_start(&session->resized, on_resized, SIGWINCH);
     }
+    struct stat status;
     session->is_file =
+        (fstat(session->input_fd, &status) == 0 && S_ISREG(status.st_mode)) ||
         uv_poll_init(client_loop(session->client), &session->poll, session->input_fd) < 0;
     session->polling = !session->is_file;
     session->poll.data = session;
+    if (session->is_file && isatty(session->input_fd)) /* kqueue rejects /dev/tty. */
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "cannot wait for input; do not redirect stdin from /dev/tty");
     return 0;
 }
 

@@ -1,7 +1,7 @@
 /* Builds the images of a project. */
 #include <errno.h>
 #include <string.h>
-#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/base64.h"
 #include "base/json_foreach.h"
@@ -12,6 +12,7 @@
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
+#include "os/platform.h"
 #include "up.h"
 
 #define CLUSTER_IMAGE_FORMAT "compose.shoal.dev/%s/%s:built" /* The namespace and the workload. */
@@ -21,7 +22,7 @@ struct inputs {
     json_t *strings;
     const char **pointers; /* The request's lists are consecutive parts of this array. */
     size_t pointers_count;
-    int *fds; /* Files in memory, so that secrets never reach the disk. */
+    int *fds; /* Anonymous files, so that no secret is left on the disk. */
     size_t fds_count;
 };
 
@@ -32,14 +33,15 @@ static const char *keep(struct inputs *inputs, json_t *string)
     return json_text(string);
 }
 
-/* Returns the path of a new file with these contents, or NULL. */
+/* Returns the path of a new file with these contents, or NULL. It can be read only once, because
+ * opening it duplicates the descriptor on macOS. */
 static const char *keep_file(struct inputs *inputs, const void *data, size_t size_bytes,
                              struct error *error)
 {
-    int fd = memfd_create("build-input", MFD_CLOEXEC);
+    int fd = file_open_anonymous();
     inputs->fds[inputs->fds_count++] = fd;
-    if (fd >= 0 && fd_write_all(fd, data, size_bytes) == 0)
-        return keep(inputs, json_sprintf("/proc/self/fd/%d", fd));
+    if (fd >= 0 && fd_write_all(fd, data, size_bytes) == 0 && lseek(fd, 0, SEEK_SET) == 0)
+        return keep(inputs, json_sprintf("/dev/fd/%d", fd));
     (void)error_set_errno(error, errno, "cannot create a temporary file");
     return NULL;
 }

@@ -1,12 +1,11 @@
 #include "remote.h"
 
-#include <elf.h>
 #include <sodium.h>
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
@@ -14,21 +13,38 @@
 /* Leaves room for a build with debug information. */
 #define REMOTE_BINARY_BYTES_MAX ((size_t)512 << 20)
 
+/* See elf(5). macOS has no header for these. */
+#define ELF_MAGIC               "\177ELF"
+#define ELF_HEADER_BYTES        64
+#define ELF_ARCHITECTURE_OFFSET 18
+
 /* ---- Decisions */
+
+struct host_system {
+    const char *name;         /* The output of `uname -sm`. */
+    const char *architecture; /* As in the names of releases. */
+    unsigned elf_architecture;
+};
+
+/* Returns NULL if Shoal does not run on the system. */
+static const struct host_system *find_system(const char *name)
+{
+    static const struct host_system systems[] = {{"Linux x86_64", "amd64", 62},
+                                                 {"Linux aarch64", "arm64", 183}};
+    for (size_t i = 0; i < sizeof(systems) / sizeof(systems[0]); i++)
+        if (strcmp(name, systems[i].name) == 0)
+            return &systems[i];
+    return NULL;
+}
 
 bool remote_binary_fits(struct bytes binary, const char *system)
 {
-    static const struct {
-        const char *system;
-        unsigned architecture;
-    } systems[] = {{"Linux x86_64", EM_X86_64}, {"Linux aarch64", EM_AARCH64}};
-    if (binary.size_bytes < sizeof(Elf64_Ehdr) || memcmp(binary.data, ELFMAG, SELFMAG) != 0)
+    const struct host_system *found = find_system(system);
+    if (found == NULL || binary.size_bytes < ELF_HEADER_BYTES ||
+        !bytes_have_prefix(binary, ELF_MAGIC))
         return false;
-    const uint8_t *field = binary.data + offsetof(Elf64_Ehdr, e_machine);
-    for (size_t i = 0; i < sizeof(systems) / sizeof(systems[0]); i++)
-        if (strcmp(system, systems[i].system) == 0)
-            return (field[0] | (unsigned)field[1] << 8) == systems[i].architecture;
-    return false;
+    const uint8_t *field = binary.data + ELF_ARCHITECTURE_OFFSET;
+    return (field[0] | (unsigned)field[1] << 8) == found->elf_architecture;
 }
 
 static bool parse_release(const char *text, unsigned long ret_parts[static 3])
@@ -66,9 +82,16 @@ int remote_check_version(const char *agent, const char *binary, struct error *er
 static int read_binary(const struct ssh *ssh, struct buf *binary, struct error *error)
 {
     size_t count = cli_values_count(ssh->arguments, "binary");
+    const char *own_path = ssh->cli->program->agent_binary;
+    const struct host_system *system = find_system(ssh->system);
+    if (count == 0 && own_path == NULL && system != NULL)
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "this binary has only the client; download the one for the host with the "
+                         "release's `install.sh --arch %s --dir %s`, and pass --binary %s/shoal",
+                         system->architecture, system->architecture, system->architecture);
     /* Falling back to this binary could install another version than the user named. */
-    for (size_t i = 0; i < (count > 0 ? count : 1); i++) {
-        const char *path = count > 0 ? cli_value_at(ssh->arguments, "binary", i) : "/proc/self/exe";
+    for (size_t i = 0; system != NULL && i < (count > 0 ? count : 1); i++) {
+        const char *path = count > 0 ? cli_value_at(ssh->arguments, "binary", i) : own_path;
         buf_clear(binary);
         if (file_read(AT_FDCWD, path, 0, REMOTE_BINARY_BYTES_MAX, binary, error) < 0)
             return -1;

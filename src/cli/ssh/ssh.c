@@ -5,13 +5,13 @@
 #include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "arguments.h"
 #include "base/assert.h"
 #include "os/file.h"
+#include "os/platform.h"
 #include "output/output.h"
 
 #define SSH_FAILED 255 /* The exit status of ssh itself; see ssh(1). */
@@ -46,10 +46,12 @@ void ssh_quote(struct buf *script, const char *word)
 
 /* ---- Processes */
 
+extern char **environ; /* No header declares it on macOS. */
+
 /* Returns an anonymous file with the input. Unlike a pipe, it never blocks its writer. */
 static int open_input(const struct buf *password, struct bytes input)
 {
-    int fd = memfd_create("input", MFD_CLOEXEC);
+    int fd = file_open_anonymous();
     if (fd >= 0 && fd_write_all(fd, password->data, password->size_bytes) == 0 &&
         fd_write_all(fd, input.data, input.size_bytes) == 0 && lseek(fd, 0, SEEK_SET) == 0)
         return fd;
@@ -79,7 +81,7 @@ static int spawn(const struct ssh *ssh, const char *const *words, struct bytes i
     int output[2] = {-1, -1}, status = 0;
     pid_t child = 0;
     int input_fd = open_input(&ssh->password, input);
-    int code = input_fd < 0 || pipe2(output, O_CLOEXEC) < 0 ? errno : 0;
+    int code = input_fd < 0 || pipe_open(output) < 0 ? errno : 0;
     buf_clear(out);
     if (code == 0 && (code = posix_spawn_file_actions_init(&actions)) == 0) {
         (void)posix_spawn_file_actions_adddup2(&actions, input_fd, STDIN_FILENO);

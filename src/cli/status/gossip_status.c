@@ -7,6 +7,7 @@
 #include "client/client.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
+#include "output/output.h"
 #include "output/table.h"
 
 #define WATCH_MS 1000
@@ -78,7 +79,7 @@ static int by_name(const void *left, const void *right)
 {
     const json_t *const *a = left;
     const json_t *const *b = right;
-    int order = strverscmp(field_text(*a, "name"), field_text(*b, "name"));
+    int order = output_compare_names(field_text(*a, "name"), field_text(*b, "name"));
     return order != 0 ? order : strcmp(field_text(*a, "id"), field_text(*b, "id"));
 }
 

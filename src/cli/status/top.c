@@ -48,6 +48,8 @@ struct row {
     const char *namespace_name, *name, *container; /* These point into the responses. */
     struct amount used, peak, wanted; /* `wanted` is a pod's request or a node's capacity. */
     struct gpu_sum gpus;
+    size_t index;      /* Keeps the order of a pod's containers, because qsort() is not stable. */
+    uint64_t sort_key; /* The usage that --sort-by names, or 0. */
 };
 
 struct top {
@@ -104,7 +106,8 @@ static struct row *add_row(struct top *top, const json_t *item)
     MEM_GROW(top->rows, top->rows_count, top->rows_capacity);
     top->rows[top->rows_count] =
         (struct row){.namespace_name = field_text(item, "metadata.namespace"),
-                     .name = field_text(item, "metadata.name")};
+                     .name = field_text(item, "metadata.name"),
+                     .index = top->rows_count};
     return &top->rows[top->rows_count++];
 }
 
@@ -146,18 +149,26 @@ static void add_pod(struct top *top, const json_t *item)
     }
 }
 
-static int compare(const void *left, const void *right, void *context)
+static int compare(const void *left, const void *right)
 {
-    const struct top *top = context;
     const struct row *a = left;
     const struct row *b = right;
-    bool by_cpu = top->sort_by != NULL && strcmp(top->sort_by, "cpu") == 0;
-    uint64_t ours = by_cpu ? a->used.cpu_milli : a->used.memory_bytes;
-    uint64_t theirs = by_cpu ? b->used.cpu_milli : b->used.memory_bytes;
-    if (top->sort_by != NULL && ours != theirs)
-        return ours > theirs ? -1 : 1;
+    if (a->sort_key != b->sort_key)
+        return a->sort_key > b->sort_key ? -1 : 1;
     int order = strcmp(a->namespace_name, b->namespace_name);
-    return order != 0 ? order : strverscmp(a->name, b->name);
+    if (order == 0)
+        order = output_compare_names(a->name, b->name);
+    return order != 0 ? order : (a->index > b->index) - (a->index < b->index);
+}
+
+static void sort_rows(struct top *top)
+{
+    for (size_t i = 0; top->sort_by != NULL && i < top->rows_count; i++) {
+        struct row *row = &top->rows[i];
+        row->sort_key =
+            strcmp(top->sort_by, "cpu") == 0 ? row->used.cpu_milli : row->used.memory_bytes;
+    }
+    qsort(top->rows, top->rows_count, sizeof(top->rows[0]), compare);
 }
 
 /* ---- The table */
@@ -304,7 +315,7 @@ static int run(struct top *top)
         (void)fprintf(top->cli->io.err, "No resources found.\n");
         return CLI_OK;
     }
-    qsort_r(top->rows, top->rows_count, sizeof(top->rows[0]), compare, top);
+    sort_rows(top);
     if (top->kind == &model_kind_node)
         print_nodes(top, &table);
     else

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "find_last.h"
 
 /* Fields that are hop-by-hop or regenerated. */
 static const char *const dropped[] = {"connection",        "keep-alive",     "proxy-connection",
@@ -247,8 +248,8 @@ void http1_trust_forwarded(const struct http1_head *head, struct http1_client *c
 
 void http1_redirect(struct bytes host, struct bytes target, bool closes, struct buf *out)
 {
-    const uint8_t *colon = host.size_bytes > 0 ? memrchr(host.data, ':', host.size_bytes) : NULL;
-    const uint8_t *bracket = host.size_bytes > 0 ? memrchr(host.data, ']', host.size_bytes) : NULL;
+    const uint8_t *colon = find_last(host, ':');
+    const uint8_t *bracket = find_last(host, ']');
     if (colon != NULL && (bracket == NULL || bracket < colon))
         host.size_bytes = (size_t)(colon - host.data);
     buf_append_text(out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://");

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "find_last.h"
 
 /* Maximum digits of Content-Length. A size of 2^63 or more would overflow in some servers. */
 #define BODY_DIGITS_MAX 18
@@ -252,7 +253,7 @@ static bool split_target(struct http1_head *head, struct bytes *ret_host)
 static unsigned read_request_line(struct http1_head *head, struct bytes line)
 {
     const uint8_t *first = memchr(line.data, ' ', line.size_bytes);
-    const uint8_t *last = first != NULL ? memrchr(line.data, ' ', line.size_bytes) : NULL;
+    const uint8_t *last = find_last(line, ' ');
     if (first == last) /* The line has fewer than two spaces. */
         return 400;
     struct bytes version = {last + 1, line.size_bytes - (size_t)(last + 1 - line.data)};

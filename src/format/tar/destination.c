@@ -8,20 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
 #include "os/file.h"
-
-/* Opens `path` below `dir_fd`. Fails if any component is a symbolic link. */
-static int open_below(int dir_fd, const char *path, uint64_t flags)
-{
-    const struct open_how how = {.flags = flags | O_CLOEXEC,
-                                 .resolve =
-                                     RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS};
-    return (int)syscall(SYS_openat2, dir_fd, path[0] != '\0' ? path : ".", &how, sizeof(how));
-}
+#include "os/platform.h"
 
 /* Opens the parent of `path` and gets its last component, which must not be "..". */
 static int open_parent(const struct place *place, const char *path, const char **ret_name)
@@ -39,7 +29,7 @@ static int open_parent(const struct place *place, const char *path, const char *
         return -1;
     }
     (void)snprintf(parent, sizeof(parent), "%.*s", slash != NULL ? (int)(slash - path) : 0, path);
-    return open_below(place->root_fd, parent, O_PATH | O_DIRECTORY);
+    return directory_open_below(place->root_fd, parent, false);
 }
 
 int place_directory(struct place *place, const char *path)
@@ -99,14 +89,14 @@ int place_link(const struct place *place, const char *path, const char *to)
 void place_finish_file(int fd, const struct place_metadata *metadata)
 {
     const struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {.tv_sec = metadata->mtime_s}};
-    (void)fchmod(fd, metadata->mode);
+    (void)fchmod(fd, (mode_t)metadata->mode);
     (void)futimens(fd, times);
 }
 
 void place_finish_directory(const struct place *place, const char *path,
                             const struct place_metadata *metadata)
 {
-    fd_auto_t fd = open_below(place->root_fd, path, O_RDONLY | O_DIRECTORY);
+    fd_auto_t fd = directory_open_below(place->root_fd, path, true);
     if (fd < 0)
         return;
     place_finish_file(fd, metadata);
@@ -173,7 +163,7 @@ int place_open(struct place *place, const struct tarball_target *target,
     } else if (split(path, parent, place->name, sizeof(place->name)) < 0) {
         return error_set(error, ERROR_INVALID, "%s: the destination name is too long", path);
     }
-    place->parent_fd = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    place->parent_fd = directory_open_path(parent);
     return place->parent_fd >= 0 ? 0 : error_set_errno(error, errno, "%s", parent);
 }
 

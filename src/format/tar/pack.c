@@ -50,7 +50,7 @@ static int put_header(struct packer *packer, enum tar_type type, const struct st
         .path = packer->path,
         .link = link,
         .mode = stat->st_mode,
-        .mtime_s = stat->st_mtim.tv_sec <= MTIME_S_MAX ? stat->st_mtim.tv_sec : 0,
+        .mtime_s = stat->st_mtime <= MTIME_S_MAX ? stat->st_mtime : 0,
         .size_bytes = type == TAR_FILE ? (uint64_t)stat->st_size : 0,
     };
     return tar_writer_begin(packer->writer, &member, packer->error);

@@ -1,8 +1,6 @@
 #include "tar/writer.h"
 
 #include <errno.h>
-#include <iconv.h>
-#include <langinfo.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -55,13 +53,6 @@ static int check(struct tar_writer *writer, bool succeeded, struct error *error)
     const char *why = archive_error_string(writer->archive);
     return error_set(error, ERROR_IO, "cannot write the archive: %s",
                      why != NULL ? why : "unknown reason");
-}
-
-void tar_writer_preload(void)
-{
-    iconv_t conversion = iconv_open("UTF-8", nl_langinfo(CODESET));
-    if ((intptr_t)conversion != -1)
-        (void)iconv_close(conversion);
 }
 
 struct tar_writer *tar_writer_new(tar_sink_fn *sink, void *user)

@@ -17,6 +17,7 @@
 #include "http1/response.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/platform.h"
 #include "os/sockaddr.h"
 
 /* Connect timeout for each address of a host. */
@@ -73,11 +74,13 @@ static int dial(struct conn *conn, const struct address *address, uint16_t port,
     socklen_t errnum_bytes = sizeof(errnum);
     if (wait_limits.idle_timeout_ms > CONNECT_MS_MAX)
         wait_limits.idle_timeout_ms = CONNECT_MS_MAX;
-    conn->fd = sockaddr_socket(&target, SOCK_STREAM | SOCK_NONBLOCK, &to);
+    conn->fd = sockaddr_socket(&target, SOCK_STREAM | SOCKET_NONBLOCK, &to);
     if (conn->fd < 0)
         return error_set_errno(error, errno, "cannot create a socket");
     int result = 0;
-    if (connect(conn->fd, &to.sa, sizeof(to)) < 0) {
+    /* macOS requires the exact size. */
+    if (connect(conn->fd, &to.sa, to.sa.sa_family == AF_INET ? sizeof(to.in) : sizeof(to.in6)) <
+        0) {
         errnum = errno;
         if (errnum == EINPROGRESS) {
             result = wait_for_fd(&wait_limits, conn->fd, POLLOUT, error);

@@ -1,30 +1,17 @@
 #include "http/stream.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "connection.h"
+#include "os/platform.h"
 
 struct http_stream {
     struct conn conn;
 };
-
-/* A stream may be silent for hours. Probes keep NAT mappings alive, and detect within a minute that
- * the server has lost power (tcp(7)). */
-static void enable_keepalive(int fd)
-{
-    static const int yes = 1, idle_s = 30, interval_s = 10, probes_count = 3;
-    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof(yes));
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes_count, sizeof(probes_count));
-}
 
 int http_stream_open(const struct http_request *request, struct http_stream **ret_stream,
                      struct error *error)
@@ -33,7 +20,9 @@ int http_stream_open(const struct http_request *request, struct http_stream **re
     ASSERT(request->url->tls);
     if (conn_open(request, &conn, error) < 0)
         return -1;
-    enable_keepalive(conn.fd);
+    /* A stream may be silent for hours. Probes keep NAT mappings alive, and detect within a minute
+     * that the server has lost power. */
+    socket_keep_alive(conn.fd, 30, 10, 3);
     /* HTTP's own framing detects truncation. */
     (void)SSL_set_options(conn.ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
     *ret_stream = MEM_NEW(struct http_stream);

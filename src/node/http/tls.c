@@ -17,7 +17,7 @@ static const char *const roots_files[] = {
     "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* RHEL, Fedora */
     "/etc/pki/tls/certs/ca-bundle.crt",                  /* Older RHEL, Fedora */
     "/etc/ssl/ca-bundle.pem",                            /* SUSE */
-    "/etc/ssl/cert.pem",                                 /* Alpine */
+    "/etc/ssl/cert.pem",                                 /* Alpine, macOS */
 };
 
 static const char *reason(void)

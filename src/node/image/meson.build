@@ -1,4 +1,10 @@
 image_inc = include_directories('include')
+if client_only # `shoal image push` needs only references and digests.
+  image_lib = static_library('image', files('digest.c', 'reference.c', 'ring.c', 'string_list.c'),
+    include_directories: image_inc, c_args: gnu_source, dependencies: [base_dep, os_dep, jansson_dep, crypto_dep])
+  image_dep = declare_dependency(link_with: image_lib, include_directories: image_inc, dependencies: [base_dep, os_dep])
+  subdir_done()
+endif
 image_lib = static_library('image',
   combine ? units : files(
     'digest.c',

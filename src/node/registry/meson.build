@@ -2,16 +2,16 @@ registry_inc = include_directories('include')
 registry_lib = static_library('registry',
   files(
     'challenge.c',
-    'client.c',
     'config.c',
     'credentials.c',
     'endpoint.c',
     'push.c',
-    'registry.c',
     'token.c',
   ),
+  client_only ? [] : files('client.c', 'registry.c'), # The client only pushes.
   include_directories: registry_inc,
-  dependencies: [base_dep, os_dep, model_dep, image_dep, http_dep, worker_dep, jansson_dep, crypto_dep], c_args: gnu_source)
+  dependencies: [base_dep, os_dep, model_dep, image_dep, http_dep, client_only ? [] : worker_dep, jansson_dep, crypto_dep],
+  c_args: gnu_source)
 registry_dep = declare_dependency(link_with: registry_lib, include_directories: registry_inc,
   dependencies: [base_dep, model_dep, image_dep, http_dep, jansson_dep, crypto_dep])
 # Exposes the internal headers to tests and the fuzz harness.

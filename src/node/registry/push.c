@@ -1,6 +1,5 @@
 /* Pushes an image (OCI distribution spec 1.1, "Pushing blobs" and "Pushing Manifests"). */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -10,6 +9,7 @@
 #include "image/digest.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
+#include "os/platform.h"
 
 #define MANIFEST_TYPE_DEFAULT "application/vnd.oci.image.manifest.v1+json"
 #define MEDIA_TYPE_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789./+-"
@@ -94,7 +94,7 @@ static int push_blob(struct endpoint *endpoint, const struct registry_push *push
         return error_set(error, ERROR_CORRUPT, "the image's manifest is invalid");
     if (has_blob(endpoint, digest))
         return 0;
-    fd_auto_t fd = open(push->temporary_dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    fd_auto_t fd = file_open_temporary(push->temporary_dir);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot create a file in %s", push->temporary_dir);
     int result = push->write_blob(push->context, digest, (uint64_t)size_bytes, fd, error);

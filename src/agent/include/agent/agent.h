@@ -15,7 +15,6 @@
 #define AGENT_DATA_DIR_DEFAULT        "/var/lib/shoal"
 #define AGENT_RUN_DIR_DEFAULT         "/run/shoal"
 #define AGENT_LOG_DIR_DEFAULT         "/var/log"
-#define AGENT_REGISTRIES_FILE_DEFAULT "/etc/shoal/registries.yaml"
 #define AGENT_API_PORT_DEFAULT        6443
 #define AGENT_HTTP_PORT_DEFAULT       80
 #define AGENT_HTTPS_PORT_DEFAULT      443
@@ -67,7 +66,7 @@ struct agent_options {
     const char *cgroup_parent; /* Default: "shoal". */
     const char *pod_cidr;      /* Default: a /24 of 10.128.0.0/9, chosen by node ID. */
     const char *service_cidr;  /* Of a new cluster. Default: 10.96.0.0/12, if it is unused. */
-    /* File of registry mirrors, passwords and CAs. Default: AGENT_REGISTRIES_FILE_DEFAULT. */
+    /* File of registry mirrors, passwords and CAs. Default: REGISTRY_CONFIG_FILE. */
     const char *registries_file;
     /* Disk space for prefetched images, as a size or as a share of the disk. If both are 0, no
      * image is prefetched. */

@@ -33,6 +33,9 @@ struct cli_fetch {
 
 struct cli_program {
     const char *version;
+    /* The path of this binary, to install it on nodes. NULL in the client-only build, which also
+     * lacks the last three functions. */
+    const char *agent_binary;
     void (*print_build)(FILE *out); /* Prints build details for `shoal version`; may be NULL. */
     const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
     cli_transport_factory transport_factory;

@@ -8,6 +8,7 @@
 
 #include "image/source.h"
 
+#define REGISTRY_CONFIG_FILE "/etc/shoal/registries.yaml"
 /* Where `docker login` and `podman login --authfile` store credentials. The kubelet reads the same
  * file. */
 #define REGISTRY_DOCKER_CONFIG_FILE "/root/.docker/config.json"

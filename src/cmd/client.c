@@ -1,0 +1,68 @@
+/* The entry point of the client-only build (docs/adr/0231). */
+#include <archive.h>
+#include <openssl/crypto.h>
+#include <sodium.h>
+#include <yaml.h>
+#include <zlib.h>
+
+#include "base/ascii.h"
+#include "cmd_internal.h"
+
+#ifdef __APPLE__
+#define CLIENT_BUILD "client only, untested on macOS"
+#else
+#define CLIENT_BUILD "client only"
+#endif
+
+static void print_build(FILE *out)
+{
+    const struct {
+        const char *name, *version;
+    } libraries[] = {
+        {"jansson", JANSSON_VERSION},
+        {"libarchive", ARCHIVE_VERSION_ONLY_STRING},
+        {"libsodium", sodium_version_string()},
+        {"libuv", uv_version_string()},
+        {"libyaml", yaml_get_version_string()},
+        {"openssl", OpenSSL_version(OPENSSL_VERSION_STRING)},
+        {"zlib", zlibVersion()},
+    };
+    (void)fprintf(out, "build: " CLIENT_BUILD "\ncommit: %s\nlibraries:\n", build_commit);
+    for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++)
+        (void)fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
+}
+
+static int create_transport(uv_loop_t *loop, const struct cli_server *server,
+                            struct cli_transport *ret_transport, struct error *error)
+{
+    if (server->urls_count > 0)
+        return transport_https_create(loop, server, ret_transport, error);
+    if (string_has_prefix(server->address, "unix:"))
+        return transport_unix_create(loop, server, ret_transport, error);
+    return error_set(error, ERROR_UNSUPPORTED,
+                     "this binary has only the client, which reaches '%.200s' only through a "
+                     "kubeconfig; see `shoal help kubeconfig merge`",
+                     server->address);
+}
+
+static bool runs_on_node(void)
+{
+    return false;
+}
+
+int main(int argc, char **argv)
+{
+    static const struct cli_command *const commands[] = {NULL};
+    static const struct cli_program program = {
+        .version = SHOAL_VERSION,
+        .print_build = print_build,
+        .commands = commands,
+        .transport_factory = create_transport,
+        .runs_on_node = runs_on_node,
+        .fetch = https_fetch,
+        .image_push = image_push,
+    };
+    struct cli_io io;
+    cli_io_standard(&io);
+    return cli_main(&program, &io, argc, argv);
+}
