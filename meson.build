@@ -74,7 +74,7 @@ modules = [
   'format/dockerfile', 'format/htpasswd', 'format/jwt',
   'model',
   'core/effect', 'core/membership', 'core/gossip', 'core/store', 'core/register', 'core/placement', 'core/service',
-  'core/controllers', 'core/alerts', 'core/acme', 'core/step',
+  'core/controllers', 'core/alerts', 'core/acme', 'core/gateway', 'core/step',
   'node/pool', 'node/worker', 'node/dirtree', 'node/tls', 'node/tcp', 'node/resolver', 'node/transport', 'node/disk', 'node/runtime',
   'node/image', 'node/network', 'node/http', 'node/grpc',
   'node/registry', 'node/repository', 'node/source', 'node/build', 'node/device', 'node/volume',

@@ -39,5 +39,7 @@
 #define CORE_FEATURE_DOCKER_DEFAULTS 13
 /* Every node records how the runs of a schedule ended (docs/adr/0227). */
 #define CORE_FEATURE_RUN_OUTCOMES 13
+/* The ingress proxy serves Gateways (docs/adr/0237). */
+#define CORE_FEATURE_GATEWAY_API 13
 
 #endif

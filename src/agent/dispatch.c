@@ -12,6 +12,7 @@
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/api_port.h"
 #include "listeners/connections.h"
+#include "model/decode/gateway.h"
 #include "network/floating.h"
 #include "network/metadata_access.h"
 #include "network/network_watch.h"
@@ -54,9 +55,11 @@ static void update_challenges(struct agent *agent, const char *order_key)
 {
     struct core_object order;
     struct acme_subject subject;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key ingress;
     if (core_object(agent->core, order_key, &order) && acme_order_subject(order.body, &subject) &&
-        model_key_set(&ingress, MODEL_KIND_INGRESS, subject.namespace_name, subject.ingress))
+        model_ingress_key(subject.namespace_name, subject.ingress, text) &&
+        model_key_parse(text, &ingress))
         ingress_proxy_object_changed(agent, &ingress, INGRESS_SCOPE_OBJECT);
 }
 
@@ -82,8 +85,10 @@ static void update_dependents(struct agent *agent, const char *text)
         volume_review_soon(agent);
         filesystems_review_soon(agent);
     }
-    const enum ingress_scope scope =
-        model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND : dependents->ingresses;
+    const enum ingress_scope scope = model_gateway_kind_of(text) < MODEL_GATEWAY_KINDS_COUNT
+                                         ? INGRESS_SCOPE_OBJECT
+                                     : model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND
+                                                                           : dependents->ingresses;
     if (scope == INGRESS_SCOPE_ON_DEMAND || dependents->autoscalers)
         services_autoscaling_changed(agent, key.namespace_name);
     ingress_proxy_object_changed(agent, &key, scope);

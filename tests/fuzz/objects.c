@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "model/decode/gateway.h"
 #include "model/encoding/json_field.h"
 
 int LLVMFuzzerInitialize(int *argument_count, char ***arguments);
@@ -59,6 +60,9 @@ const struct model_kind_info *step_kind(const json_t *step)
         widget.plural = "widgets";
         return &widget;
     }
+    for (int kind = 0; kind < MODEL_GATEWAY_KINDS_COUNT; kind++)
+        if (strcmp(model_gateway_kinds[kind].info.name, field_text(step, "kind")) == 0)
+            return &model_gateway_kinds[kind].info;
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
         if (strcmp(model_kind_info((enum model_kind)kind)->name, field_text(step, "kind")) == 0)
             return model_kind_info((enum model_kind)kind);

@@ -403,10 +403,8 @@ static bool serve_service(void *context, const struct service *service)
 
 static bool serve_ingress(void *context, const struct core_object *object)
 {
-    struct model_key key;
     struct buf frames = BUF_INIT;
-    ASSERT(model_key_parse(object->key, &key));
-    table_entries_of_ingress(&node.agent, key.namespace_name, key.name, &frames);
+    table_entries_of_ingress(&node.agent, object->key, &frames);
     serve(object->key, &frames);
     return json_object_set_new(context, object->key, json_null()) == 0;
 }
@@ -437,6 +435,7 @@ void node_sync(void)
     services_each(core_services(node.agent.core), NULL, serve_service, current);
     core_each_object(node.agent.core, model_key_prefix(&model_kind_ingress, NULL, prefix),
                      serve_ingress, current);
+    core_each_object(node.agent.core, MODEL_CUSTOM_PREFIX, serve_ingress, current);
     settle_proxy(current);
 }
 

@@ -73,12 +73,12 @@ def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, si
     body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in canary[2:]) + rules_of_access
     for host, path, exact, to, *change in rules:
         replacement, whole = change or ("", False)
-        body += text(host) + text(path) + bytes([exact, redirects]) + text(to) + text(replacement) + bytes([whole])
+        body += text(host) + text(path) + bytes([exact, redirects]) + text(to) + text(replacement) + bytes([whole, 0])
     return frame(ROUTES, key.encode(), body)
 
 
 def certificate(key, chain, private_key, *hosts, order=0, owner="me"):
-    return frame(CERTIFICATE, key.encode(), struct.pack(">Q", order) + b"".join(map(text, (owner, chain, private_key, *hosts))))
+    return frame(CERTIFICATE, key.encode(), struct.pack(">Q", order) + b"".join(map(text, (owner, chain, private_key))) + b"".join(text(host) + text(owner) for host in hosts))
 
 
 def frame2(kind, flags, stream, payload=b""):

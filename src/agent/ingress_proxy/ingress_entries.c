@@ -81,12 +81,63 @@ static void put_access(struct agent *agent, const struct model_ingress *ingress,
     put_ranges(access->unlimited, value);
 }
 
+static void put_options(const struct model_route_options *options, struct buf *value)
+{
+    _Static_assert(MODEL_ROUTE_MIRROR_ALL == INGRESS_MIRROR_ALL, "the shares must have one unit");
+    const struct model_route_mirror *mirror = &options->mirror;
+    char backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
+    ingress_put_string(value, options->owner);
+    ingress_put_string(value, options->label);
+    ingress_put_u8(value, options->serves_http);
+    ingress_put_u8(value, options->serves_https);
+    ingress_put_string(value, options->conditions.method);
+    ingress_put_string(value, options->conditions.headers);
+    ingress_put_string(value, options->conditions.parameters);
+    ingress_put_u32(value, options->weight);
+    ingress_put_u32(value, options->weight_total);
+    ingress_put_u8(value, options->backend_h2);
+    ingress_put_u64(value, options->limit_ms);
+    ingress_put_u16(value, options->status);
+    ingress_put_string(value, options->location.scheme);
+    ingress_put_string(value, options->location.host);
+    ingress_put_u16(value, options->location.port);
+    ingress_put_string(value, options->edits.request);
+    ingress_put_string(value, options->edits.response);
+    ingress_put_string(value, ingress_proxy_backend_key(mirror->namespace_name, mirror->service,
+                                                        mirror->port, backend));
+    ingress_put_u8(value, mirror->h2);
+    ingress_put_u32(value, mirror->share);
+}
+
+static void put_route(const struct services *services, const struct model_ingress *ingress,
+                      const struct model_ingress_route *route, struct buf *value)
+{
+    const struct model_route_options *options = route->options;
+    const char *owner = services_host_owner(services, route->host);
+    char backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
+    if (owner == NULL ||
+        strcmp(owner, options != NULL ? options->owner : ingress->namespace_name) != 0)
+        return;
+    ingress_put_string(value, route->host);
+    put_path(route->path, value);
+    ingress_put_u8(value, route->exact);
+    ingress_put_u8(value, redirects[ingress->redirect]);
+    ingress_put_string(value, ingress_proxy_backend_key(options != NULL ? options->service_namespace
+                                                                        : ingress->namespace_name,
+                                                        route->service, route->port, backend));
+    ingress_put_string(value, route->replacement);
+    ingress_put_u8(value, route->replaces_all);
+    ingress_put_u8(value, options != NULL);
+    if (options != NULL)
+        put_options(options, value);
+}
+
 /* Appends the Ingress's routes, skipping hosts that other namespaces own. */
 static void put_routes(struct agent *agent, const struct services *services,
                        const struct model_ingress *ingress, wall_ms_t created_wall_ms,
                        struct buf *frames)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX], backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t value = BUF_INIT;
     ingress_put_u64(&value, created_wall_ms);
     ingress_put_u8(&value, ingress->backend_h2);
@@ -100,24 +151,18 @@ static void put_routes(struct agent *agent, const struct services *services,
     ingress_put_string(&value, ingress->canary.header_value);
     ingress_put_string(&value, ingress->canary.cookie);
     put_access(agent, ingress, &value);
-    for (size_t i = 0; i < ingress->routes_count; i++) {
-        const struct model_ingress_route *route = &ingress->routes[i];
-        const char *owner = services_host_owner(services, route->host);
-        if (owner == NULL || strcmp(owner, ingress->namespace_name) != 0)
-            continue;
-        ingress_put_string(&value, route->host);
-        put_path(route->path, &value);
-        ingress_put_u8(&value, route->exact);
-        ingress_put_u8(&value, redirects[ingress->redirect]);
-        ingress_put_string(&value, ingress_proxy_backend_key(ingress->namespace_name,
-                                                             route->service, route->port, backend));
-        ingress_put_string(&value, route->replacement);
-        ingress_put_u8(&value, route->replaces_all);
-    }
+    for (size_t i = 0; i < ingress->routes_count; i++)
+        put_route(services, ingress, &ingress->routes[i], &value);
     int key_bytes = snprintf(key, sizeof(key), "%s/%s", ingress->namespace_name, ingress->name);
     ingress_put_frame(frames, INGRESS_ROUTES,
                       (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
                       (struct bytes){value.data, value.size_bytes});
+}
+
+static void put_host(const char *host, const char *owner, struct buf *value)
+{
+    ingress_put_string(value, host);
+    ingress_put_string(value, owner);
 }
 
 /* Appends a certificate for the hosts of a TLS entry. If the entry lists no hosts, uses those in
@@ -135,9 +180,11 @@ static void put_certificate(const struct model_ingress *ingress, size_t index,
     ingress_put_string(&value, buf_text(&pem->chain));
     ingress_put_string(&value, buf_text(&pem->key));
     for (size_t i = 0; i < certificate->hosts_count; i++)
-        ingress_put_string(&value, certificate->hosts[i]);
+        put_host(certificate->hosts[i], ingress->namespace_name, &value);
     for (size_t i = 0; i < ingress->hosts_count && certificate->hosts_count == 0; i++)
-        ingress_put_string(&value, ingress->hosts[i].name);
+        put_host(ingress->hosts[i].name, ingress->namespace_name, &value);
+    for (size_t i = 0; i < certificate->shared_count; i++)
+        put_host(certificate->shared[i].key, certificate->shared[i].value, &value);
     int key_bytes =
         snprintf(key, sizeof(key), "%s/%s %zu", ingress->namespace_name, ingress->name, index);
     ingress_put_frame(frames, INGRESS_CERTIFICATE,
@@ -153,7 +200,7 @@ static void put_certificates(struct agent *agent, const struct model_ingress *in
         struct error ignored = ERROR_INIT; /* The Ingress's status reports the error. */
         if (!ingress->certificates[i].requires_tls)
             continue;
-        (void)ingress_certificate_read(&agent->api_host, ingress->namespace_name,
+        (void)ingress_certificate_read(&agent->api_host, ingress->certificates[i].secret_namespace,
                                        ingress->certificates[i].secret, &pem, &ignored);
         put_certificate(ingress, i, &pem, created_wall_ms, frames);
     }
@@ -196,25 +243,22 @@ static void put_challenges(struct agent *agent, const struct model_ingress *ingr
                                 &(struct challenges){ingress, i, frames});
 }
 
-void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
-                              struct buf *frames)
+void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *frames)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
     struct model_ingress ingress;
-    struct error error = ERROR_INIT;
+    struct arena arena;
     const struct services *services = core_services(agent->core);
-    if (!model_key_set(&key, MODEL_KIND_INGRESS, namespace_name, name) ||
-        !core_object(agent->core, model_key_format(&key, text), &object) ||
-        !services_ingress_is_admitted(services, text) ||
-        model_ingress_decode(object.body, &ingress, &error) < 0)
-        return;
-    (void)ingress_apply_canary_step(agent->core, object.uid, &ingress);
-    put_routes(agent, services, &ingress, object.created_wall_ms, frames);
-    put_certificates(agent, &ingress, object.created_wall_ms, frames);
-    put_challenges(agent, &ingress, frames);
-    model_ingress_fini(&ingress);
+    arena_init(&arena, 0);
+    if (core_object(agent->core, key, &object) &&
+        services_ingress_routes(services, key, object.body, &arena, &ingress)) {
+        (void)ingress_apply_canary_step(agent->core, object.uid, &ingress);
+        put_routes(agent, services, &ingress, object.created_wall_ms, frames);
+        put_certificates(agent, &ingress, object.created_wall_ms, frames);
+        put_challenges(agent, &ingress, frames);
+        model_ingress_fini(&ingress);
+    }
+    arena_fini(&arena);
 }
 
 static void note_on_demand(void *context, const char *key, const char *target_key)

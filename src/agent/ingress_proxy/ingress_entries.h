@@ -8,10 +8,9 @@
 struct agent;
 struct core;
 
-/* Appends the table entries of an Ingress, unless it does not exist, belongs to another controller,
- * or exceeds its namespace's budget. */
-void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
-                              struct buf *frames);
+/* Appends the table entries of an Ingress, Gateway or route, unless it does not exist, belongs to
+ * another controller, or exceeds its namespace's budget. */
+void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *frames);
 /* Appends an INGRESS_ON_DEMAND frame for each Ingress or Service that can wake a workload. */
 void table_entries_on_demand(const struct core *core, const char *namespace_name,
                              struct buf *frames);

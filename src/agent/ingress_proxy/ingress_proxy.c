@@ -21,11 +21,13 @@
 #include "ingress_entries.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_slice.h"
+#include "model/validation/name.h"
 #include "network/podnet.h"
 #include "network/services.h"
 #include "podspec/pod_table.h"
 #include "request_rates.h"
 #include "runtime/runtime.h"
+#include "service/gateway.h"
 #include "service/ingress.h"
 #include "service_entries.h"
 #include "shoal/quarantine.h"
@@ -170,9 +172,13 @@ static void on_demand_name(const char *namespace_name, struct buf *name)
 static void report_urgent(void *user, const struct request_delta *deltas, size_t count)
 {
     struct ingress_proxy *ingress_proxy = user;
-    buf_auto_t name = BUF_INIT;
-    on_demand_name(deltas[0].ingress, &name);
-    if (table_cache_has_prefix(ingress_proxy->mirror, buf_text(&name)))
+    bool is_on_demand = false;
+    for (size_t i = 0; i < count && !is_on_demand; i++) {
+        buf_auto_t name = BUF_INIT;
+        on_demand_name(deltas[i].service, &name);
+        is_on_demand = table_cache_has_prefix(ingress_proxy->mirror, buf_text(&name));
+    }
+    if (is_on_demand)
         usage_report_early(ingress_proxy->agent, deltas, count);
 }
 
@@ -281,33 +287,47 @@ static void mark_on_demand(struct ingress_proxy *ingress_proxy, const char *name
     table_cache_mark(ingress_proxy->mirror, buf_text(&name));
 }
 
-static void mark_ingress(struct ingress_proxy *ingress_proxy, const struct model_key *key)
+/* The Services of a route can be in other namespaces. */
+static void mark_backends(struct ingress_proxy *ingress_proxy, const struct gateway_report *route)
 {
-    char name[sizeof(INGRESS_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
-    (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
-    table_cache_mark(ingress_proxy->mirror, name);
-    mark_on_demand(ingress_proxy, key->namespace_name);
+    for (size_t i = 0; route != NULL && route->is_own && i < route->spec.rules_count; i++)
+        for (size_t j = 0; j < route->spec.rules[i].backends_count; j++) {
+            const char *namespace_name = route->spec.rules[i].backends[j].ref.namespace_name;
+            if (model_is_namespace_name(namespace_name))
+                mark_on_demand(ingress_proxy, namespace_name);
+        }
+}
+
+/* Ignores the keys of objects that have no routes. */
+static void mark_ingress(struct ingress_proxy *ingress_proxy, const char *text)
+{
+    char name[MODEL_INGRESS_NAME_BYTES];
+    buf_auto_t object = BUF_INIT;
+    struct model_key key;
+    if (!model_ingress_name(text, name) || !model_key_parse(text, &key))
+        return;
+    buf_printf(&object, INGRESS_PREFIX "%s/%s", key.namespace_name, name);
+    table_cache_mark(ingress_proxy->mirror, buf_text(&object));
+    mark_on_demand(ingress_proxy, key.namespace_name);
     /* Start the proxy even if this node has no pods, because clients may connect to any node. */
     runtime_start_ingress_proxy(ingress_proxy->agent->runtime);
 }
 
 static bool visit_ingress(void *context, const struct core_object *object)
 {
-    struct model_key key;
-    if (model_key_parse(object->key, &key))
-        mark_ingress(context, &key);
+    mark_ingress(context, object->key);
     return true;
 }
 
 /* Called when an Ingress gains or loses a host name, or starts or stops exceeding its namespace's
- * budget. */
+ * budget, and when anything changes that a Gateway or route depends on. */
 static void on_problems_changed(void *context, const char *text)
 {
     struct ingress_proxy *ingress_proxy = context;
-    struct model_key key;
-    if (model_key_parse(text, &key))
-        mark_ingress(ingress_proxy, &key);
-    ingress_record_problems(ingress_proxy->agent->api, text);
+    struct agent *agent = ingress_proxy->agent;
+    mark_ingress(ingress_proxy, text);
+    mark_backends(ingress_proxy, services_gateway_report(core_services(agent->core), text));
+    ingress_record_problems(agent->api, text);
 }
 
 /* Visits the Ingresses of a namespace, or of all if `namespace_name` is NULL. */
@@ -326,18 +346,27 @@ static bool note_ingress(void *context, const struct core_object *object)
     return false;
 }
 
-static bool has_ingress(const struct agent *agent, const char *namespace_name)
+static bool has_object(const struct agent *agent, const char *prefix)
 {
     bool found = false;
-    each_ingress(agent, namespace_name, note_ingress, &found);
+    core_each_object(agent->core, prefix, note_ingress, &found);
     return found;
+}
+
+static bool has_ingress(const struct agent *agent, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    return has_object(agent, model_key_prefix(&model_kind_ingress, namespace_name, prefix));
 }
 
 /* Marks changed objects for rebuilding. Returns false if more changes remain. */
 static bool mark_changes(struct ingress_proxy *ingress_proxy)
 {
-    if (ingress_proxy->ingresses_stale)
+    if (ingress_proxy->ingresses_stale) {
         each_ingress(ingress_proxy->agent, NULL, visit_ingress, ingress_proxy);
+        core_each_object(ingress_proxy->agent->core, model_gateway_kinds[MODEL_GATEWAY].key_prefix,
+                         visit_ingress, ingress_proxy);
+    }
     ingress_proxy->ingresses_stale = false;
     ingress_proxy->marked_namespace[0] = '\0';
     if (!core_refresh_services(ingress_proxy->agent->core, SERVICES_MAX))
@@ -398,9 +427,10 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
     }
     if (string_has_prefix(object, INGRESS_PREFIX)) {
         char key[MODEL_KEY_TEXT_BYTES_MAX];
-        (void)snprintf(key, sizeof(key), "ingresses.networking.k8s.io/%s", name);
+        if (!model_ingress_key(namespace_name, slash + 1, key))
+            return;
         core_enter(ingress_proxy->agent->core, key);
-        table_entries_of_ingress(ingress_proxy->agent, namespace_name, slash + 1, frames);
+        table_entries_of_ingress(ingress_proxy->agent, key, frames);
         core_leave(ingress_proxy->agent->core);
         return;
     }
@@ -574,12 +604,14 @@ static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *name
 void ingress_proxy_object_changed(struct agent *agent, const struct model_key *key,
                                   enum ingress_scope scope)
 {
-    /* The first Ingress of a namespace marks its on-demand entries. */
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    /* The first Ingress or route for a namespace marks its on-demand entries. */
     if (agent->ingress_proxy == NULL || scope == INGRESS_SCOPE_NONE ||
-        (scope == INGRESS_SCOPE_ON_DEMAND && !has_ingress(agent, key->namespace_name)))
+        (scope == INGRESS_SCOPE_ON_DEMAND && !has_ingress(agent, key->namespace_name) &&
+         !has_object(agent, model_gateway_kinds[MODEL_GATEWAY].key_prefix)))
         return;
     if (scope == INGRESS_SCOPE_OBJECT)
-        mark_ingress(agent->ingress_proxy, key);
+        mark_ingress(agent->ingress_proxy, model_key_format(key, text));
     else if (scope == INGRESS_SCOPE_ON_DEMAND)
         mark_on_demand(agent->ingress_proxy, key->namespace_name);
     else if (scope == INGRESS_SCOPE_NAMESPACE)
@@ -646,7 +678,8 @@ void ingress_proxy_open(struct agent *agent)
     for (struct agent_pod *pod = pods_next(agent, NULL); pod != NULL; pod = pods_next(agent, pod))
         mark_client(ingress_proxy, pod->ip);
     /* Keep the ports open if they were open before the agent restarted. */
-    ingress_proxy->agent->serves_http = has_ingress(agent, NULL);
+    ingress_proxy->agent->serves_http =
+        has_ingress(agent, NULL) || services_have_routes(core_services(agent->core));
     (void)choose_ports(ingress_proxy);
     agent->ingress_proxy = ingress_proxy;
     ingress_proxy_update_listeners(agent);

@@ -4,8 +4,10 @@
 
 #include "api/ingress.h"
 #include "lookup/lookup.h"
+#include "model/decode/gateway.h"
 #include "model/decode/workload.h"
 #include "service/ingress.h"
+#include "shoal/gateways.h"
 
 struct write_check {
     struct api *api;
@@ -41,6 +43,12 @@ static void check_ingress(struct write_check *check)
         (void)services_ingress_allows(core_services(check->core), check->key, &ingress,
                                       check->body.size_bytes, &check->reason);
     model_ingress_fini(&ingress);
+}
+
+static void check_gateway_object(struct write_check *check)
+{
+    (void)core_services(check->core);
+    (void)core_gateway_allows(check->core, check->key, check->body, &check->reason);
 }
 
 /* ---- LoadBalancer Services */
@@ -173,13 +181,19 @@ bool exposure_allows(struct api_request *request, const char *key,
                                 .namespace_name = object->key.namespace_name,
                                 .name = object->key.name,
                                 .body = {(const uint8_t *)object->canonical, object->size_bytes}};
-    if (checks[info->kind] != NULL)
+    const enum model_gateway_kind gateway_kind = model_gateway_kind_of(key);
+    const bool is_gateway_api = gateway_kind < MODEL_GATEWAY_KINDS_COUNT;
+    if (is_gateway_api)
+        check_gateway_object(&check);
+    else if (checks[info->kind] != NULL)
         checks[info->kind](&check);
     else if (info->pod_keys != NULL)
         check_host_ports(&check);
     bool allowed = check.reason.size_bytes == 0;
     if (!allowed)
-        respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,
+        respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
+                        is_gateway_api ? model_gateway_kinds[gateway_kind].info.plural
+                                       : info->plural,
                         object->key.name, buf_text(&check.reason));
     buf_fini(&check.reason);
     return allowed;

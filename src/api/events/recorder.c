@@ -14,6 +14,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "pod_facts.h"
+#include "service/gateway.h"
 #include "service/ingress.h"
 
 /* A member's death is reported by this many live nodes: the next ones after it in ID order. */
@@ -226,8 +227,11 @@ static void emit_workload(struct api *api, const struct core_object *object, boo
     char uid[MODEL_UID_TEXT_BYTES];
     if (!model_key_parse(object->key, &key))
         return;
+    const struct model_kind_info *kind = model_gateway_kind_of(object->key) == MODEL_GATEWAY
+                                             ? &model_gateway_kinds[MODEL_GATEWAY].info
+                                             : model_kind_info(key.kind);
     (void)model_uid_format(object->uid, uid);
-    api_object_event(api, &(struct api_object_event){.kind = model_kind_info(key.kind),
+    api_object_event(api, &(struct api_object_event){.kind = kind,
                                                      .namespace_name = key.namespace_name,
                                                      .name = key.name,
                                                      .uid = uid,

@@ -10,6 +10,7 @@
 #include "base/address.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/json_foreach.h"
 #include "base/memory.h"
 #include "floating/floating.h"
 #include "htpasswd/htpasswd.h"
@@ -19,6 +20,8 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/status_register.h"
+#include "service/gateway.h"
 #include "service/ingress.h"
 #include "shoal/certificates.h"
 
@@ -510,6 +513,51 @@ void ingress_faults_find(struct api *api, const struct core_object *object,
     }
     if (error.code == 0)
         model_ingress_fini(&ingress);
+}
+
+/* `holder` is the status of a Gateway, of a listener or of a route's parent. Shoal's conditions
+ * have a message only if something is wrong. */
+static void check_conditions(const json_t *holder, struct ingress_faults *faults)
+{
+    JSON_ARRAY_FOREACH (condition, json_object_get(holder, "conditions"))
+        if (strchr(field_text(condition, "type"), '/') == NULL)
+            add_fault(faults, INGRESS_FAULT_SETTING, "", "%s", field_text(condition, "message"));
+}
+
+void gateway_faults_find(struct api *api, const struct core_object *object,
+                         struct ingress_faults *ret_faults)
+{
+    const struct services *services = core_services(api->host.core);
+    const struct gateway_report *report = services_gateway_report(services, object->key);
+    struct ingress_faults *faults = ret_faults;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object stored;
+    struct model_ingress ingress;
+    struct arena arena;
+    size_t spent_bytes = 0;
+    *faults = (struct ingress_faults){.is_served = report != NULL && report->is_own};
+    if (!faults->is_served || !model_status_key_of(object->key, object->uid, key) ||
+        !core_object(api->host.core, key, &stored))
+        return;
+    json_auto_t *status = slice_parse(slice_member(stored.body, "status"));
+    check_conditions(status, faults);
+    JSON_ARRAY_FOREACH (listener, json_object_get(status, "listeners"))
+        check_conditions(listener, faults);
+    JSON_ARRAY_FOREACH (parent, json_object_get(status, "parents"))
+        if (strcmp(field_text(parent, "controllerName"), MODEL_GATEWAY_CONTROLLER) == 0)
+            check_conditions(parent, faults);
+    arena_init(&arena, 0);
+    if (services_ingress_routes(services, object->key, object->body, &arena, &ingress)) {
+        check_certificates(api, &ingress, faults);
+        for (size_t i = 0; i < ingress.routes_count; i++) {
+            const struct model_route_options *options = ingress.routes[i].options;
+            if (options->status == 0 &&
+                strcmp(options->service_namespace, ingress.namespace_name) == 0)
+                check_backend(api, services, ingress.namespace_name, &ingress.routes[i],
+                              &spent_bytes, faults);
+        }
+    }
+    arena_fini(&arena);
 }
 
 void ingress_faults_fini(struct ingress_faults *faults)

@@ -1,4 +1,4 @@
-/* The problems of Ingresses and Services. */
+/* The problems of Ingresses, Gateways, routes and Services. */
 #include <stdio.h>
 #include <string.h>
 
@@ -64,8 +64,8 @@ void diagnose_ingress(struct problem_scan *scan, const struct core_object *objec
 {
     struct ingress_faults faults;
     char label[MODEL_KEY_TEXT_BYTES_MAX];
-    ingress_faults_find(scan->api, object, &faults);
-    (void)snprintf(label, sizeof(label), "ingress/%s", base.name);
+    (base.kind->is_custom ? gateway_faults_find : ingress_faults_find)(scan->api, object, &faults);
+    (void)snprintf(label, sizeof(label), "%s/%s", base.kind->singular, base.name);
     base.label = label;
     base.quotes_tenant = true;
     for (size_t i = 0; i < faults.count && faults.is_served; i++) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "model/decode/gateway.h"
 #include "shoal/features.h"
 #include "shoal/quarantine.h"
 
@@ -50,6 +51,9 @@ static const struct stage {
     {.kind = &model_kind_persistentvolumeclaim, .diagnose = diagnose_pvc},
     {.run = refresh_services},
     {.kind = &model_kind_ingress, .diagnose = diagnose_ingress},
+    {.kind = &model_gateway_kinds[MODEL_GATEWAY].info, .diagnose = diagnose_ingress},
+    {.kind = &model_gateway_kinds[MODEL_HTTP_ROUTE].info, .diagnose = diagnose_ingress},
+    {.kind = &model_gateway_kinds[MODEL_GRPC_ROUTE].info, .diagnose = diagnose_ingress},
     {.kind = &model_kind_service, .diagnose = diagnose_service},
 };
 #define STAGES_COUNT (sizeof(stages) / sizeof(stages[0]))

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/object/acme.h"
+#include "model/validation/name.h"
 #include "service/ingress.h"
 #include "store/quarantine.h"
 
@@ -48,22 +49,23 @@ static struct certificate *first_from(struct certificates *certificates, char *p
          (certificate) = RB_NEXT(certificate_tree, NULL, certificate))
 
 /* Adds the entry unless it exists, and makes it due. */
-static void add(struct certificates *certificates, const struct model_key *ingress,
+static void add(struct certificates *certificates, const char *namespace_name, const char *ingress,
                 const char *secret)
 {
     char key[sizeof(struct acme_subject)];
-    (void)snprintf(key, sizeof(key), "%s/%s/%s", ingress->namespace_name, ingress->name, secret);
+    (void)snprintf(key, sizeof(key), "%s/%s/%s", namespace_name, ingress, secret);
     struct certificate *certificate = first_from(certificates, key);
     if (certificate == NULL || strcmp(certificate->key, key) != 0) {
         certificate = MEM_NEW(struct certificate);
         struct acme_subject *subject = &certificate->subject;
         certificate->key = mem_strdup(key);
         certificate->due_boot_ms = BOOT_MS_NEVER;
-        memcpy(subject->namespace_name, ingress->namespace_name, sizeof(subject->namespace_name));
-        memcpy(subject->ingress, ingress->name, sizeof(subject->ingress));
+        (void)snprintf(subject->namespace_name, sizeof(subject->namespace_name), "%s",
+                       namespace_name);
+        (void)snprintf(subject->ingress, sizeof(subject->ingress), "%s", ingress);
         (void)snprintf(subject->secret, sizeof(subject->secret), "%s", secret);
-        (void)acme_order_key(ingress->namespace_name, secret, certificate->order_key);
-        (void)model_key_format(ingress, certificate->ingress_key);
+        (void)acme_order_key(namespace_name, secret, certificate->order_key);
+        (void)model_ingress_key(namespace_name, ingress, certificate->ingress_key);
         RB_INSERT(certificate_tree, &certificates->tree, certificate);
     }
     mark(certificates, certificate);
@@ -78,18 +80,28 @@ static void drop(struct certificates *certificates, struct certificate *certific
     mem_free(certificate);
 }
 
-static void add_secrets(struct certificates *certificates, const struct store_object *object)
+/* A Secret in another namespace is for that namespace to fill. */
+static void add_secrets(struct certificates *certificates, const struct services *services,
+                        const struct store_object *object)
 {
-    struct model_key key;
     struct model_ingress ingress = {.certificates_count = 0};
     struct error ignored = ERROR_INIT; /* The Ingress's status reports the error. */
-    if (object == NULL || !model_key_parse(object->key, &key))
+    struct arena arena;
+    if (object == NULL)
         return;
-    (void)model_ingress_decode(object->body, &ingress, &ignored);
-    for (size_t i = 0; i < ingress.certificates_count; i++)
-        if (ingress.certificates[i].secret[0] != '\0')
-            add(certificates, &key, ingress.certificates[i].secret);
+    arena_init(&arena, 0);
+    if (model_gateway_kind_of(object->key) == MODEL_GATEWAY)
+        (void)services_ingress_routes(services, object->key, object->body, &arena, &ingress);
+    else
+        (void)model_ingress_decode(object->body, &ingress, &ignored);
+    for (size_t i = 0; i < ingress.certificates_count; i++) {
+        const struct model_ingress_certificate *entry = &ingress.certificates[i];
+        if (model_may_be_name(&model_kind_secret, entry->secret) &&
+            strcmp(entry->secret_namespace, ingress.namespace_name) == 0)
+            add(certificates, ingress.namespace_name, ingress.name, entry->secret);
+    }
     model_ingress_fini(&ingress);
+    arena_fini(&arena);
 }
 
 /* ---- Changes */
@@ -111,21 +123,22 @@ static void mark_in_namespace(struct certificates *certificates, const char *nam
 
 static void mark_ingress(void *context, const char *text)
 {
+    const enum model_gateway_kind kind = model_gateway_kind_of(text);
+    char name[MODEL_INGRESS_NAME_BYTES];
     struct model_key key;
-    if (!model_key_parse(text, &key))
+    if ((kind < MODEL_GATEWAY_KINDS_COUNT && kind != MODEL_GATEWAY) ||
+        !model_ingress_name(text, name) || !model_key_parse(text, &key))
         return;
-    mark_in_namespace(context, key.namespace_name, key.name, "");
-    add(context, &key, "");
+    mark_in_namespace(context, key.namespace_name, name, "");
+    add(context, key.namespace_name, name, "");
 }
 
 /* An order has an entry even if its Ingress is gone, so that it gets deleted. */
 static bool mark_order(void *context, const struct store_object *order)
 {
     struct acme_subject subject;
-    struct model_key ingress;
-    if (order != NULL && acme_order_subject(order->body, &subject) &&
-        model_key_set(&ingress, MODEL_KIND_INGRESS, subject.namespace_name, subject.ingress)) {
-        add(context, &ingress, subject.secret);
+    if (order != NULL && acme_order_subject(order->body, &subject)) {
+        add(context, subject.namespace_name, subject.ingress, subject.secret);
         mark_in_namespace(context, subject.namespace_name, "", subject.secret);
     }
     return true;
@@ -148,7 +161,10 @@ void acme_object_changed(struct certificates *certificates, const struct store *
     struct model_key parsed;
     if (certificates->host == NULL || !model_key_parse(key, &parsed))
         return;
-    const enum role role = roles[parsed.kind];
+    const enum model_gateway_kind kind = model_gateway_kind_of(key);
+    const enum role role = kind == MODEL_GATEWAY         ? INGRESS
+                           : kind == MODEL_GATEWAY_CLASS ? SETTING
+                                                         : roles[parsed.kind];
     certificates->now_boot_ms = now_boot_ms;
     if (role == SECRET && strcmp(parsed.namespace_name, MODEL_ACME_SECRETS_NAMESPACE) == 0)
         acme_all_changed(certificates, now_boot_ms); /* An issuer may name it. */
@@ -188,6 +204,8 @@ static void list_all(struct certificates *certificates, const struct store *stor
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     store_each_object(store, model_key_prefix(&model_kind_ingress, NULL, prefix), visit_ingress,
+                      certificates);
+    store_each_object(store, model_gateway_kinds[MODEL_GATEWAY].key_prefix, visit_ingress,
                       certificates);
     store_each_object(store, model_key_prefix(&model_kind_acmeorder, NULL, prefix), mark_order,
                       certificates);
@@ -254,7 +272,7 @@ static size_t work_on(struct certificates *certificates, struct certificate *cer
     bool is_needed = false;
     store_enter(store, certificate->ingress_key);
     if (certificate->subject.secret[0] == '\0')
-        add_secrets(certificates, ingress);
+        add_secrets(certificates, node->services, ingress);
     else
         is_needed =
             certificate_advance(certificate, find_task(certificates, certificate), node, output);

@@ -54,7 +54,8 @@ static bool collect_hosts(const struct model_ingress *ingress, const char *secre
     bool is_named = false, uses_rules = false;
     for (size_t i = 0; i < ingress->certificates_count; i++) {
         const struct model_ingress_certificate *entry = &ingress->certificates[i];
-        if (strcmp(entry->secret, secret) != 0)
+        if (strcmp(entry->secret, secret) != 0 ||
+            strcmp(entry->secret_namespace, ingress->namespace_name) != 0)
             continue;
         is_named = true;
         uses_rules = uses_rules || entry->hosts_count == 0;
@@ -70,7 +71,8 @@ static int check_hosts(const struct services *services, const char *namespace_na
                        const json_t *hosts, struct error *error)
 {
     if (json_array_size(hosts) == 0 || json_array_size(hosts) > ACME_HOSTS_MAX)
-        return error_set(error, ERROR_INVALID, "spec.tls must list 1 to %d hosts for it",
+        return error_set(error, ERROR_INVALID,
+                         "spec.tls must list 1 to %d hosts for it, or a listener have a hostname",
                          ACME_HOSTS_MAX);
     JSON_ARRAY_FOREACH (item, hosts) {
         const char *host = json_text(item);
@@ -150,19 +152,21 @@ void demand_read(const struct acme_node *node, const struct acme_subject *subjec
                  struct demand *ret_demand)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct model_ingress ingress;
-    struct error ignored = ERROR_INIT;
+    struct arena arena;
     struct demand *demand = ret_demand;
     *demand = (struct demand){.hosts = json_array()};
-    if (!model_key_set(&key, MODEL_KIND_INGRESS, subject->namespace_name, subject->ingress) ||
-        !services_ingress_is_admitted(node->services, model_key_format(&key, text)))
-        return;
-    const struct store_object *object = store_object(node->view->store, text);
-    if (object == NULL || model_ingress_decode(object->body, &ingress, &ignored) < 0)
+    const struct store_object *object =
+        model_ingress_key(subject->namespace_name, subject->ingress, text)
+            ? store_object(node->view->store, text)
+            : NULL;
+    arena_init(&arena, 0);
+    if (object == NULL ||
+        !services_ingress_routes(node->services, text, object->body, &arena, &ingress))
         return;
     demand->is_served = collect_hosts(&ingress, subject->secret, demand->hosts);
     model_ingress_fini(&ingress);
+    arena_fini(&arena);
     demand->annotations =
         slice_parse(slice_member(slice_from_member(object->body, "metadata"), "annotations"));
     demand->request = model_acme_request_of(demand->annotations);

@@ -115,7 +115,7 @@ bool acme_order_subject(struct bytes body, struct acme_subject *ret_subject)
                       sizeof(ret_subject->ingress)) &&
            model_is_namespace_name(ret_subject->namespace_name) &&
            model_may_be_name(&model_kind_secret, ret_subject->secret) &&
-           model_may_be_name(&model_kind_ingress, ret_subject->ingress);
+           model_ingress_key(ret_subject->namespace_name, ret_subject->ingress, secret);
 }
 
 bool order_is(const json_t *order, const char *state)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "services_internal.h"
@@ -20,37 +21,67 @@ static int compare_ages(const struct ingress_record *a, const struct ingress_rec
 static int compare_owners(const void *left, const void *right)
 {
     const struct host_owner *a = left, *b = right;
-    int order = strcmp(a->host->name, b->host->name);
+    int order = strcmp(a->host.name, b->host.name);
     if (order == 0)
-        order = (int)a->host->is_fallback - (int)b->host->is_fallback;
-    return order != 0 ? order : compare_ages(a->record, b->record);
+        order = (int)a->host.is_fallback - (int)b->host.is_fallback;
+    if (order == 0)
+        order = compare_u64(a->since_wall_ms, b->since_wall_ms);
+    if (order == 0)
+        order = strcmp(a->key, b->key);
+    return order != 0 ? order : strcmp(a->namespace_name, b->namespace_name);
+}
+
+static void add_claim(struct ingress_table *table, struct host_owner claim)
+{
+    MEM_GROW(table->owners, table->owners_count, table->owners_capacity);
+    table->owners[table->owners_count++] = claim;
+}
+
+/* A listener without a host name claims nothing until a route attaches to it. */
+static void add_claims(struct ingress_table *table, const struct ingress_record *record)
+{
+    const struct gateway_record *state = record->gateway;
+    for (size_t i = 0; i < record->hosts_count; i++)
+        add_claim(table, (struct host_owner){record->hosts[i], record->namespace_name,
+                                             record->created_wall_ms, record->key});
+    for (size_t i = 0; state != NULL && i < state->report.spec.listeners_count; i++) {
+        const char *host = state->report.spec.listeners[i].hostname;
+        if (host[0] != '\0' && state->report.listeners[i].accepted.reason == NULL)
+            add_claim(table, (struct host_owner){{host, false},
+                                                 record->namespace_name,
+                                                 state->since_wall_ms,
+                                                 record->key});
+    }
+    for (size_t i = 0; state != NULL && i < state->attachments_count; i++) {
+        const struct attachment *attachment = &state->attachments[i];
+        add_claim(table, (struct host_owner){{attachment->host, false},
+                                             attachment->owner,
+                                             attachment->since_wall_ms,
+                                             record->key});
+    }
 }
 
 /* Assigns hosts to namespaces. An Ingress that is over budget keeps its hosts. Otherwise another
  * namespace could take one, only to lose it when the Ingress fits again. */
 static void settle_hosts(struct ingress_table *table)
 {
-    size_t count = 0, capacity = 0;
-    for (size_t i = 0; i < table->records_count; i++) {
-        const struct ingress_record *record = table->records[i];
-        for (size_t j = 0; j < record->hosts_count && record->is_served; j++) {
-            MEM_GROW(table->owners, count, capacity);
-            table->owners[count++] = (struct host_owner){&record->hosts[j], record};
-        }
-    }
+    table->owners_count = 0;
+    for (size_t i = 0; i < table->records_count; i++)
+        if (table->records[i]->is_served)
+            add_claims(table, table->records[i]);
+    const size_t count = table->owners_count;
     if (count > 0)
         qsort(table->owners, count, sizeof(table->owners[0]), compare_owners);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++)
-        if (kept == 0 ||
-            strcmp(table->owners[kept - 1].host->name, table->owners[i].host->name) != 0)
+        if (kept == 0 || strcmp(table->owners[kept - 1].host.name, table->owners[i].host.name) != 0)
             table->owners[kept++] = table->owners[i];
     table->owners_count = kept;
 }
 
 static int compare_host(const void *host, const void *owner)
 {
-    return strcmp(host, ((const struct host_owner *)owner)->host->name);
+    return strcmp(host, ((const struct host_owner *)owner)->host.name);
 }
 
 static const struct host_owner *find_owner(const struct ingress_table *table, const char *host)
@@ -63,13 +94,13 @@ static const struct host_owner *find_owner(const struct ingress_table *table, co
 
 static bool is_foreign(const struct host_owner *owner, const char *namespace_name)
 {
-    return owner != NULL && strcmp(owner->record->namespace_name, namespace_name) != 0;
+    return owner != NULL && strcmp(owner->namespace_name, namespace_name) != 0;
 }
 
 const char *services_host_owner(const struct services *services, const char *host)
 {
     const struct host_owner *owner = find_owner(&services->ingresses, host);
-    return owner != NULL ? owner->record->namespace_name : NULL;
+    return owner != NULL ? owner->namespace_name : NULL;
 }
 
 bool ingress_wildcard_covers(const char *wildcard, const char *host)
@@ -82,9 +113,9 @@ const char *services_foreign_host_under(const struct services *services, const c
 {
     for (size_t i = 0; i < services->ingresses.owners_count; i++) {
         const struct host_owner *owner = &services->ingresses.owners[i];
-        if (ingress_wildcard_covers(wildcard, owner->host->name) &&
+        if (ingress_wildcard_covers(wildcard, owner->host.name) &&
             is_foreign(owner, namespace_name))
-            return owner->host->name;
+            return owner->host.name;
     }
     return NULL;
 }
@@ -158,11 +189,11 @@ static void put_foreign(const char *host, const struct host_owner *owner, struct
 {
     if (host[0] == '\0')
         buf_append_text(text, "requests for hosts that no rule names belong");
-    else if (strcmp(host, owner->host->name) == 0)
+    else if (strcmp(host, owner->host.name) == 0)
         buf_printf(text, "the host %s belongs", host);
     else
-        buf_printf(text, "the host %s is covered by %s, which belongs", host, owner->host->name);
-    buf_printf(text, " to the namespace %s", owner->record->namespace_name);
+        buf_printf(text, "the host %s is covered by %s, which belongs", host, owner->host.name);
+    buf_printf(text, " to the namespace %s", owner->namespace_name);
 }
 
 static void put_budget(struct buf *text)
@@ -177,7 +208,7 @@ static void each_problem(const struct ingress_table *table, const struct ingress
                          ingress_problem_visit *visit, void *context)
 {
     buf_auto_t text = BUF_INIT;
-    if (record == NULL || !record->is_served)
+    if (record == NULL || !record->is_served || record->gateway != NULL)
         return;
     if (!record->is_admitted) {
         buf_append_text(&text, "the Ingress is not served: ");
@@ -225,6 +256,8 @@ void ingress_table_settle(struct ingress_table *table)
     for (size_t i = 0; i < table->records_count; i++) {
         struct ingress_record *record = table->records[i];
         uint64_t hash = 0;
+        if (record->gateway != NULL)
+            continue;
         each_problem(table, record, hash_problem, &hash);
         if (hash != record->problems_hash)
             table->revision = record->revision = revision;
@@ -258,7 +291,7 @@ static const struct host_owner *find_receiver(const struct ingress_table *table,
     const struct host_owner *owner = find_owner(table, host);
     const char *dot = strchr(host, '.');
     if (owner != NULL || dot == NULL)
-        return owner != NULL && owner->host->is_fallback ? NULL : owner;
+        return owner != NULL && owner->host.is_fallback ? NULL : owner;
     buf_auto_t wildcard = BUF_INIT;
     buf_printf(&wildcard, "*%s", dot);
     owner = find_owner(table, buf_text(&wildcard));
@@ -282,13 +315,44 @@ static bool hosts_are_free(const struct ingress_table *table, const struct ingre
     return true;
 }
 
+bool ingress_table_host_is_free(const struct ingress_table *table, const char *host,
+                                const char *namespace_name, const char *delegator,
+                                struct buf *reason)
+{
+    const struct host_owner *owner = find_receiver(table, host);
+    if (!is_foreign(owner, namespace_name) ||
+        (delegator != NULL && !is_foreign(owner, delegator) && strcmp(owner->host.name, host) != 0))
+        return true;
+    put_foreign(host, owner, reason);
+    buf_append_text(reason, host[0] != '\0' ? "; use another host" : "; set a hostname");
+    return false;
+}
+
+bool ingress_table_has_room(const struct ingress_table *table, const struct ingress_record *stored,
+                            const char *namespace_name, struct ingress_usage usage,
+                            struct buf *reason)
+{
+    struct ingress_usage total = usage;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *other = table->records[i];
+        if (other != stored && other->is_admitted &&
+            strcmp(other->namespace_name, namespace_name) == 0)
+            total = add(total, other->usage);
+    }
+    if (fits(total, budget) || (stored != NULL && stored->is_served && fits(usage, stored->usage)))
+        return true;
+    put_budget(reason);
+    buf_printf(reason, "; this would make %zu routes, %zu certificates and %zu KiB",
+               total.routes_count, total.certificates_count, total.size_bytes >> 10);
+    return false;
+}
+
 bool services_ingress_allows(const struct services *services, const char *key,
                              const struct model_ingress *ingress, size_t size_bytes,
                              struct buf *reason)
 {
     const struct ingress_table *table = &services->ingresses;
     const struct ingress_record *stored = ingress_table_find(table, key);
-    struct ingress_usage usage = ingress_usage_of(ingress, size_bytes), total = usage;
     if (stored != NULL && !stored->is_served)
         stored = NULL;
     if (ingress->unenforced[0] != '\0' &&
@@ -301,16 +365,6 @@ bool services_ingress_allows(const struct services *services, const char *key,
     }
     if (!hosts_are_free(table, stored, ingress, reason))
         return false;
-    for (size_t i = 0; i < table->records_count; i++) {
-        const struct ingress_record *other = table->records[i];
-        if (other != stored && other->is_admitted &&
-            strcmp(other->namespace_name, ingress->namespace_name) == 0)
-            total = add(total, other->usage);
-    }
-    if (fits(total, budget) || (stored != NULL && fits(usage, stored->usage)))
-        return true;
-    put_budget(reason);
-    buf_printf(reason, "; this would make %zu routes, %zu certificates and %zu KiB",
-               total.routes_count, total.certificates_count, total.size_bytes >> 10);
-    return false;
+    return ingress_table_has_room(table, stored, ingress->namespace_name,
+                                  ingress_usage_of(ingress, size_bytes), reason);
 }

@@ -6,10 +6,14 @@
 
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps)
 {
-    const struct ingress_table *table = &services->ingresses;
+    struct ingress_table *table = &services->ingresses;
     wall_ms_t oldest_wall_ms = 0;
-    if (!ingress_table_refresh(&services->ingresses, store, &steps))
+    if (!ingress_table_refresh(table, store, &steps))
         return 0;
+    memcpy(table->ports, services->ingress_ports, sizeof(table->ports));
+    gateways_attach(table, store);
+    ingress_table_settle(table);
+    services->references_stale = table->gateway_records_count > 0;
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *record = table->records[i];
         if (record->is_served && (oldest_wall_ms == 0 || record->created_wall_ms < oldest_wall_ms))
@@ -19,6 +23,11 @@ size_t services_read_ingresses(struct services *services, const struct store *st
     services->ingress_wall_ms = oldest_wall_ms;
     services->ingresses_stale = false;
     return steps;
+}
+
+bool services_have_routes(const struct services *services)
+{
+    return services->ingress_wall_ms != 0;
 }
 
 bool services_others_have_ingresses(const struct services *services, const char *namespace_name)

@@ -4,13 +4,15 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "model/kind.h"
-#include "store/objects.h"
 
 /* Decoding this many bytes of JSON counts as one step of the refresh budget. */
 #define STEP_BYTES 2048
 /* The cost of a route or TLS host in the proxy's table, excluding its strings. */
 #define ENTRY_BYTES 96
+/* The same for a route with options, including the names of namespaces. */
+#define OPTIONS_BYTES 384
 
 struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes)
 {
@@ -43,8 +45,56 @@ static const char *keep(struct ingress_record *record, const char *text)
     return memcpy(arena_alloc(&record->arena, 1, size_bytes), text, size_bytes);
 }
 
-static struct ingress_record *record_new(const struct store_object *object)
+/* Adds the routes that the rule has for each host: one for each match and backend. */
+static void measure_rule(const struct model_gateway_rule *rule, struct gateway_record *route)
 {
+    const size_t backends_count = max_u64(rule->backends_count, 1);
+    const size_t count = rule->matches_count * backends_count;
+    route->entries_count += count;
+    route->entries_bytes +=
+        count * (OPTIONS_BYTES + strlen(rule->edits.request) + strlen(rule->edits.response) +
+                 strlen(rule->replacement) + strlen(rule->location.host) +
+                 (rule->mirror.name != NULL ? strlen(rule->mirror.name) : 0));
+    for (size_t i = 0; i < rule->matches_count; i++) {
+        const struct model_gateway_match *match = &rule->matches[i];
+        route->entries_bytes +=
+            backends_count *
+            (strlen(match->path) + strlen(match->conditions.method) +
+             strlen(match->conditions.headers) + strlen(match->conditions.parameters));
+    }
+    for (size_t i = 0; i < rule->backends_count; i++) {
+        const struct model_gateway_backend *backend = &rule->backends[i];
+        route->entries_bytes +=
+            rule->matches_count * (strlen(backend->ref.name) + strlen(backend->edits.request) +
+                                   strlen(backend->edits.response));
+    }
+}
+
+/* An object whose definition has the wrong scope is ignored. */
+static void read_gateway_object(struct ingress_record *record, enum model_gateway_kind kind,
+                                struct bytes body)
+{
+    if ((record->namespace_name[0] == '\0') != (kind == MODEL_GATEWAY_CLASS))
+        return;
+    record->gateway = arena_alloc(&record->arena, 1, sizeof(*record->gateway));
+    struct gateway_report *report = &record->gateway->report;
+    const struct model_gateway_object *spec = &report->spec;
+    model_gateway_decode(kind, record->namespace_name, body, &report->spec);
+    report->listeners =
+        arena_alloc(&record->arena, spec->listeners_count + 1, sizeof(report->listeners[0]));
+    report->parents =
+        arena_alloc(&record->arena, spec->parents_count + 1, sizeof(report->parents[0]));
+    for (size_t i = 0; i < spec->rules_count; i++)
+        measure_rule(&spec->rules[i], record->gateway);
+    record->usage = (struct ingress_usage){spec->listeners_count, 0,
+                                           body.size_bytes + spec->listeners_count * OPTIONS_BYTES};
+    for (size_t i = 0; i < spec->listeners_count; i++)
+        record->usage.certificates_count += spec->listeners[i].is_https;
+}
+
+struct ingress_record *ingress_record_new(const struct store_object *object)
+{
+    const enum model_gateway_kind kind = model_gateway_kind_of(object->key);
     struct ingress_record *record = MEM_NEW(struct ingress_record);
     struct model_ingress ingress;
     struct model_key key;
@@ -54,11 +104,16 @@ static struct ingress_record *record_new(const struct store_object *object)
     record->version_hlc = object->version.hlc;
     record->version_node = object->version.node;
     record->created_wall_ms = object->created_wall_ms;
-    record->is_valid = model_key_parse(object->key, &key) &&
-                       model_ingress_decode(object->body, &ingress, &ignored) == 0;
-    if (!record->is_valid)
+    record->body_bytes = object->body.size_bytes;
+    if (!model_key_parse(object->key, &key))
         return record;
     record->namespace_name = keep(record, key.namespace_name);
+    if (kind < MODEL_GATEWAY_KINDS_COUNT)
+        read_gateway_object(record, kind, object->body);
+    else
+        record->is_valid = model_ingress_decode(object->body, &ingress, &ignored) == 0;
+    if (!record->is_valid)
+        return record;
     record->class_name = keep(record, ingress.class_name);
     record->unenforced = keep(record, ingress.unenforced);
     record->usage = ingress_usage_of(&ingress, object->body.size_bytes);
@@ -71,8 +126,12 @@ static struct ingress_record *record_new(const struct store_object *object)
     return record;
 }
 
-static void record_free(struct ingress_record *record)
+void ingress_record_free(struct ingress_record *record)
 {
+    if (record->gateway != NULL) {
+        model_gateway_fini(&record->gateway->report.spec);
+        mem_free(record->gateway->attachments);
+    }
     arena_fini(&record->arena);
     mem_free(record);
 }
@@ -80,9 +139,10 @@ static void record_free(struct ingress_record *record)
 void ingress_table_fini(struct ingress_table *table)
 {
     for (size_t i = 0; i < table->records_count; i++)
-        record_free(table->records[i]);
+        ingress_record_free(table->records[i]);
     mem_free(table->records);
     mem_free(table->owners);
+    mem_free(table->grants);
 }
 
 static int compare_key(const void *key, const void *element)
@@ -90,7 +150,7 @@ static int compare_key(const void *key, const void *element)
     return strcmp(key, (*(const struct ingress_record *const *)element)->key);
 }
 
-const struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key)
+struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key)
 {
     if (table->records_count == 0)
         return NULL;
@@ -119,7 +179,7 @@ static bool merge_object(void *context, const struct store_object *object)
         record = merge->old->records[merge->next++];
         if (strcmp(record->key, object->key) != 0 || record->version_hlc != object->version.hlc ||
             record->version_node != object->version.node) {
-            record_free(record);
+            ingress_record_free(record);
             record = NULL;
         }
     }
@@ -130,7 +190,7 @@ static bool merge_object(void *context, const struct store_object *object)
     if (record == NULL) {
         size_t cost = 1 + object->body.size_bytes / STEP_BYTES;
         merge->steps -= cost < merge->steps ? cost : merge->steps;
-        record = record_new(object);
+        record = ingress_record_new(object);
     }
     MEM_GROW(merge->records, merge->count, merge->capacity);
     merge->records[merge->count++] = record;
@@ -152,11 +212,13 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct merge merge = {.old = table, .steps = *steps, .is_complete = true};
     const struct ingress_record *last = NULL;
-    table->owners_count = 0;
+    table->owners_count = table->grants_count = table->gateway_records_count = 0;
+    for (size_t i = 0; i < MODEL_GATEWAY_KINDS_COUNT; i++)
+        store_each_object(store, model_gateway_kinds[i].key_prefix, merge_object, &merge);
     store_each_object(store, model_key_prefix(&model_kind_ingress, NULL, prefix), merge_object,
                       &merge);
     while (merge.next < table->records_count)
-        record_free(table->records[merge.next++]);
+        ingress_record_free(table->records[merge.next++]);
     mem_free(table->records);
     table->records = merge.records;
     table->records_count = merge.count;
@@ -165,6 +227,7 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
         return false;
     for (size_t i = 0; i < table->records_count; i++) {
         struct ingress_record *record = table->records[i];
+        table->gateway_records_count += record->gateway != NULL;
         if (!record->is_valid)
             continue;
         /* Reuse the previous result if the class is the same, because each lookup parses the
@@ -173,6 +236,5 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
         record->is_served = same ? last->is_served : is_served(store, record->class_name);
         last = record;
     }
-    ingress_table_settle(table);
     return true;
 }

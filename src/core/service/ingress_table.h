@@ -1,12 +1,13 @@
-/* A summary of the stored Ingresses, with the fields that decide ownership and budgets
- * (service/ingress.h). */
+/* A summary of the stored Ingresses and objects of the Gateway API, with the fields that decide
+ * ownership and budgets (service/ingress.h). */
 #ifndef SHOAL_SERVICE_INGRESS_TABLE_H
 #define SHOAL_SERVICE_INGRESS_TABLE_H
 
 #include "base/arena.h"
 #include "base/time.h"
+#include "gateway_record.h"
 #include "service/ingress.h"
-#include "store/store.h"
+#include "store/objects.h"
 
 struct ingress_usage {
     size_t routes_count, certificates_count, size_bytes;
@@ -20,16 +21,21 @@ struct ingress_record {
     struct model_ingress_host *hosts;
     size_t hosts_count;
     struct ingress_usage usage;
-    bool is_valid; /* The Ingress could be decoded. */
+    size_t body_bytes;
+    bool is_valid;                  /* It is an Ingress, and could be decoded. */
+    struct gateway_record *gateway; /* NULL unless it is an object of the Gateway API. */
 
     /* Set by `ingress_table_settle`. */
     bool is_served, is_admitted;
     uint64_t problems_hash, revision;
 };
 
+/* A namespace's claim to a host. The oldest wins. */
 struct host_owner {
-    const struct model_ingress_host *host;
-    const struct ingress_record *record;
+    struct model_ingress_host host;
+    const char *namespace_name;
+    wall_ms_t since_wall_ms;
+    const char *key; /* Of the object that makes the claim. */
 };
 
 /* Invariant: `records` is sorted by key. `owners` is sorted by host, has each host once, and is
@@ -38,7 +44,12 @@ struct ingress_table {
     struct ingress_record **records;
     size_t records_count;
     struct host_owner *owners;
-    size_t owners_count;
+    size_t owners_count, owners_capacity;
+    size_t gateway_records_count;
+    bool has_gateway_class; /* One that names Shoal. */
+    struct grant *grants;   /* Sorted. */
+    size_t grants_count, grants_capacity;
+    uint16_t ports[2]; /* For HTTP and HTTPS on this node; 0 for none. */
     /* The highest usage of any namespace, counting Ingresses that were not admitted. */
     struct ingress_usage largest;
     uint64_t revision;
@@ -46,14 +57,24 @@ struct ingress_table {
 
 /* ---- ingress_table.c */
 void ingress_table_fini(struct ingress_table *table);
-/* Decodes changed Ingresses and subtracts the work from the budget `*steps`. Returns true once all
- * are decoded and `ingress_table_settle` has run. */
+struct ingress_record *ingress_record_new(const struct store_object *object);
+void ingress_record_free(struct ingress_record *record);
+/* Decodes changed objects and subtracts the work from the budget `*steps`. Returns true once all
+ * are decoded. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);
-const struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key);
+struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key);
 struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes);
 
 /* ---- ingress_owners.c */
 /* Decides host ownership and admission. O(hosts log hosts). */
 void ingress_table_settle(struct ingress_table *table);
+/* These check a write, and append the reason if they return false. A wildcard of `delegator`, which
+ * may be NULL, does not keep the namespace from having the host. */
+bool ingress_table_host_is_free(const struct ingress_table *table, const char *host,
+                                const char *namespace_name, const char *delegator,
+                                struct buf *reason);
+bool ingress_table_has_room(const struct ingress_table *table, const struct ingress_record *stored,
+                            const char *namespace_name, struct ingress_usage usage,
+                            struct buf *reason);
 
 #endif

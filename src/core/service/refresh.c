@@ -26,6 +26,7 @@ enum input {
     INPUT_ROUTES,
     INPUT_POOL,
     INPUT_NAMESPACE_LABELS,
+    INPUT_CERTIFICATE,
 };
 
 static const enum input inputs[MODEL_KINDS_COUNT] = {
@@ -37,6 +38,7 @@ static const enum input inputs[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_INGRESSCLASS] = INPUT_ROUTES,
     [MODEL_KIND_ADDRESSPOOL] = INPUT_POOL,
     [MODEL_KIND_NAMESPACE] = INPUT_NAMESPACE_LABELS,
+    [MODEL_KIND_SECRET] = INPUT_CERTIFICATE,
 };
 
 /* Returns true if changes to this input are processed one object at a time. */
@@ -78,7 +80,12 @@ void services_object_changed(struct services *services, const char *key)
 {
     const struct model_kind_info *info = model_key_kind(key);
     enum input input = info != NULL ? inputs[info->kind] : INPUT_NONE;
-    services->ingresses_stale |= input == INPUT_ROUTES;
+    const bool has_gateways = services->ingresses.gateway_records_count > 0;
+    services->ingresses_stale |= input == INPUT_ROUTES ||
+                                 model_gateway_kind_of(key) < MODEL_GATEWAY_KINDS_COUNT ||
+                                 (input == INPUT_NAMESPACE_LABELS && has_gateways);
+    services->references_stale |=
+        (input == INPUT_SERVICE || input == INPUT_CERTIFICATE) && has_gateways;
     services->pools_stale |= input == INPUT_POOL;
     services->policies_stale |= input == INPUT_NAMESPACE_LABELS && services->policies_count > 0;
     if (services->all || !is_tracked(services, input))
@@ -157,7 +164,7 @@ uint64_t services_delay_ms(const struct services *services)
 {
     if (services->all || services->keys_count > 0 || services->stale_count > 0 ||
         services->addresses_stale || services->ingresses_stale || services->policies_stale ||
-        services->pools_stale)
+        services->pools_stale || services->references_stale)
         return 0;
     return services->dirty_count > 0 ? services->dirty_delay_ms : UINT64_MAX;
 }
@@ -359,6 +366,8 @@ bool services_refresh(struct services *services, const struct services_source *s
         steps_max = read_stale(services, source, steps_max);
     if (steps_max > 0 && services->addresses_stale)
         services_settle_addresses(services);
+    if (steps_max > 0 && services->references_stale)
+        gateways_resolve(services, source->store);
     if (steps_max > 0 && services->policies_stale) {
         services->policies_revision++;
         services->policies_stale = false;

@@ -119,6 +119,7 @@ struct services {
     size_t stale_count;      /* The number of stale entries. */
     bool addresses_stale;    /* Addresses and ports must be reassigned. */
     bool ingresses_stale, pools_stale;
+    bool references_stale; /* `gateways_resolve` must run. */
     struct ingress_table ingresses;
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;

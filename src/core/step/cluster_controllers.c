@@ -2,27 +2,31 @@
 #include "acme/controller.h"
 #include "alerts/controller.h"
 #include "core_internal.h"
+#include "gateway/controller.h"
 #include "shoal/alerts.h"
 #include "shoal/certificates.h"
 #include "shoal/coordinator.h"
+#include "shoal/features.h"
 
 void cluster_controllers_init(struct core *core)
 {
     core->reallocate_boot_ms = BOOT_MS_NEVER;
     core->alerts = alerts_new(core->node, core->config.self.name, core->config.cluster_id);
     core->certificates = acme_new(core->node, core->config.self.name, core->config.acme);
+    core->gateways = gateways_new(core->node, CORE_FEATURE_GATEWAY_API, core->config.acme);
 }
 
 void cluster_controllers_fini(struct core *core)
 {
     alerts_free(core->alerts);
     acme_free(core->certificates);
+    gateways_free(core->gateways);
 }
 
 boot_ms_t cluster_controllers_deadline(const struct core *core)
 {
     const boot_ms_t deadlines[] = {alerts_deadline(core->alerts), acme_deadline(core->certificates),
-                                   core->reallocate_boot_ms};
+                                   gateways_deadline(core->gateways), core->reallocate_boot_ms};
     boot_ms_t first_boot_ms = BOOT_MS_NEVER;
     for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]) && !core->config.safe_mode; i++)
         first_boot_ms = deadlines[i] < first_boot_ms ? deadlines[i] : first_boot_ms;
@@ -53,6 +57,8 @@ void cluster_controllers_run(struct core *core)
     if (alerts_deadline(core->alerts) <= now_boot_ms)
         alerts_run(core->alerts, &view, &core->control_output,
                    core_alerts_sender(core) == core->node && core_has_synchronized(core));
+    if (gateways_deadline(core->gateways) <= now_boot_ms)
+        gateways_run(core->gateways, &view, &core->control_output);
     if (core->reallocate_boot_ms <= now_boot_ms)
         floating_reallocate(core);
 }

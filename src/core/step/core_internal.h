@@ -241,6 +241,7 @@ struct core {
     struct control_output control_output; /* Only for use during a step. */
     struct alerts *alerts;
     struct certificates *certificates;
+    struct gateways *gateways;
     struct submissions submissions;
     struct registers *registers;
     struct services *services;

@@ -10,6 +10,7 @@
 #include "shoal/backups.h"
 #include "shoal/deleted_version.h"
 #include "shoal/gangs.h"
+#include "shoal/gateways.h"
 #include "shoal/priority.h"
 #include "shoal/quotas.h"
 #include "shoal/stranded_pods.h"
@@ -359,6 +360,12 @@ struct policy_result core_network_policies(struct core *core, struct arena *aren
 {
     const struct services_source source = source_of(core);
     return services_compile_policies(core_services(core), &source, core->node, arena);
+}
+
+bool core_gateway_allows(const struct core *core, const char *key, struct bytes body,
+                         struct buf *reason)
+{
+    return services_gateway_allows(core->services, core->store, key, body, reason);
 }
 
 const char *core_route_request(struct core *core, const struct tenant_request *request,

@@ -15,6 +15,7 @@
 #include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
+#include "gateway/controller.h"
 #include "records/pod_objects.h"
 #include "shoal/leases.h"
 #include "store/archive.h"
@@ -555,6 +556,7 @@ static void settle(struct core *core, bool pauses_control)
     if (core->members_changed) {
         keys_members_changed(core);
         acme_members_changed(core->certificates, core->now.boot_ms);
+        gateways_members_changed(core->gateways, core->now.boot_ms);
     }
     core->members_changed = false;
     volume_requests_settle(core);

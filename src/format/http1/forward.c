@@ -2,6 +2,7 @@
 
 #include <limits.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/ascii.h"
 #include "base/bytes.h"
@@ -173,6 +174,43 @@ void http1_add_fields(struct buf *head, struct bytes fields)
     buf_append_text(head, "\r\n");
 }
 
+/* Returns the offset after the line that starts at `at`. */
+static size_t line_end(const struct buf *head, size_t at)
+{
+    const uint8_t *end = memchr(head->data + at, '\n', head->size_bytes - at);
+    return end != NULL ? (size_t)(end + 1 - head->data) : head->size_bytes;
+}
+
+static void remove_fields(struct buf *head, const char *name, size_t name_bytes)
+{
+    size_t kept = line_end(head, 0);
+    for (size_t at = kept, end; at < head->size_bytes; at = end) {
+        end = line_end(head, at);
+        if (end - at > name_bytes && head->data[at + name_bytes] == ':' &&
+            strncasecmp((const char *)head->data + at, name, name_bytes) == 0)
+            continue;
+        memmove(head->data + kept, head->data + at, end - at);
+        kept += end - at;
+    }
+    head->size_bytes = kept;
+}
+
+bool http1_edit_fields(struct buf *head, const char *edits)
+{
+    size_t lines_count = 0;
+    head->size_bytes -= strlen("\r\n");
+    for (const char *end; (end = strchr(edits, '\n')) != NULL; edits = end + 1) {
+        if (edits[0] == '-')
+            remove_fields(head, edits + 1, (size_t)(end - edits - 1));
+        else if (edits[0] == '+')
+            buf_printf(head, "%.*s\r\n", (int)(end - edits - 1), edits + 1);
+    }
+    for (size_t at = line_end(head, 0); at < head->size_bytes; at = line_end(head, at))
+        lines_count++;
+    buf_append_text(head, "\r\n");
+    return lines_count <= HTTP1_FIELDS_MAX && head->size_bytes <= HTTP1_HEAD_BYTES_MAX;
+}
+
 void http1_forward_response(const struct http1_head *head, enum http1_persistence persistence,
                             struct buf *out)
 {
@@ -246,15 +284,19 @@ void http1_trust_forwarded(const struct http1_head *head, struct http1_client *c
         client->port = port;
 }
 
-void http1_redirect(struct bytes host, struct bytes target, bool closes, struct buf *out)
+void http1_redirect(const struct http1_location *to, bool closes, struct buf *out)
 {
+    struct bytes host = to->host;
     const uint8_t *colon = find_last(host, ':');
     const uint8_t *bracket = find_last(host, ']');
     if (colon != NULL && (bracket == NULL || bracket < colon))
         host.size_bytes = (size_t)(colon - host.data);
-    buf_append_text(out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://");
+    buf_printf(out, "HTTP/1.1 %u %s\r\nLocation: %s://", to->status, http1_reason(to->status),
+               to->secure ? "https" : "http");
     buf_append_bytes(out, host);
-    buf_append_bytes(out, target);
+    if (to->port != 0 && to->port != (to->secure ? 443 : 80))
+        buf_printf(out, ":%u", to->port);
+    buf_append_bytes(out, to->target);
     buf_printf(out, "\r\nContent-Length: 0\r\n%s\r\n", closes ? "Connection: close\r\n" : "");
 }
 

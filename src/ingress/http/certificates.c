@@ -22,7 +22,7 @@ struct certificate {
     RB_ENTRY(certificate) node;
     uint64_t order;
     char *owner;
-    uint8_t *hosts; /* Host names, each NUL-terminated. */
+    uint8_t *hosts; /* Host names and their owners, each NUL-terminated. */
     size_t hosts_bytes;
     SSL_CTX *context; /* NULL if the certificate is missing or unusable. */
     char key[];
@@ -39,7 +39,7 @@ RB_HEAD(certificate_tree, certificate);
 TREE_GENERATE(certificate_tree, certificate, node, compare_keys)
 
 struct name {
-    const char *host;
+    const char *host, *owner;
     const struct certificate *certificate;
 };
 
@@ -67,13 +67,13 @@ static int compare_ranks(const struct certificate *a, const struct certificate *
 static int compare_to(const struct name *name, const char *host, const char *owner)
 {
     int order = strcmp(name->host, host);
-    return order != 0 || owner == NULL ? order : strcmp(name->certificate->owner, owner);
+    return order != 0 || owner == NULL ? order : strcmp(name->owner, owner);
 }
 
 static int compare_names(const void *left, const void *right)
 {
     const struct name *a = left, *b = right;
-    int order = compare_to(a, b->host, b->certificate->owner);
+    int order = compare_to(a, b->host, b->owner);
     return order != 0 ? order : compare_ranks(a->certificate, b->certificate);
 }
 
@@ -267,10 +267,13 @@ void certificates_reindex(struct certificates *certificates)
     RB_FOREACH (certificate, certificate_tree, &certificates->all) {
         struct ingress_reader hosts = {certificate->hosts,
                                        certificate->hosts + certificate->hosts_bytes, false};
-        while (ingress_has_more(&hosts))
+        while (ingress_has_more(&hosts)) {
+            const char *host = ingress_take_string(&hosts);
             add_name(certificates, &capacity,
-                     (struct name){ingress_take_string(&hosts), certificate});
-        add_name(certificates, &capacity, (struct name){DEFAULT_HOST, certificate});
+                     (struct name){host, ingress_take_string(&hosts), certificate});
+        }
+        add_name(certificates, &capacity,
+                 (struct name){DEFAULT_HOST, certificate->owner, certificate});
         if (certificate->context != NULL &&
             (certificates->oldest == NULL || compare_ranks(certificate, certificates->oldest) < 0))
             certificates->oldest = certificate;

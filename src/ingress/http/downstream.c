@@ -138,7 +138,7 @@ static void note_request(struct downstream *client, const struct http1_head *hea
     client->upgrades = head->upgrades;
     client->expects_continue = head->expects_continue;
     client->responded = client->pod_closes = client->was_sent = false;
-    client->held_ms = 0;
+    client->held_ms = client->limit_ms = 0;
     client->status = 0;
     client->tries = 0;
     client->request = downstream_next_number(client->http);
@@ -159,7 +159,9 @@ static void note_request(struct downstream *client, const struct http1_head *hea
 static void redirect(struct downstream *client, struct bytes host, struct bytes target)
 {
     struct buf response = BUF_INIT;
-    http1_redirect(host, target, must_close(client), &response);
+    http1_redirect(
+        &(struct http1_location){.status = 308, .secure = true, .host = host, .target = target},
+        must_close(client), &response);
     send_response(client, 308, &response);
 }
 
@@ -186,8 +188,10 @@ static struct target *choose_version(struct downstream *client, const struct rou
         return route->target;
     if (!canary->rules->mirrors)
         return canary->target;
-    client->shadow = canary->target;
-    client->shadow->references++;
+    if (client->shadow == NULL) {
+        client->shadow = canary->target;
+        client->shadow->references++;
+    }
     return route->target;
 }
 
@@ -203,7 +207,8 @@ static bool needs_https(const struct downstream *client, const struct route *rou
 }
 
 static void follow_route(struct downstream *client, const struct route *route,
-                         const struct http1_head *head, const struct http1_client *from)
+                         const struct http1_head *head, const struct http1_client *from,
+                         struct bytes normal)
 {
     struct target *target = route->target;
     client->target = target;
@@ -211,10 +216,16 @@ static void follow_route(struct downstream *client, const struct route *route,
     exchange_choose(client, target);
     if (!from->secure && needs_https(client, route, head)) {
         redirect(client, from->host, head->target);
+    } else if (target->filters.status != 0) {
+        struct buf response = BUF_INIT;
+        filters_write_response(client, route, from, normal, must_close(client), &response);
+        send_response(client, target->filters.status, &response);
     } else if (http1_equals_nocase(head->method, "TRACE")) {
         downstream_respond(client, 405, "TRACE requests are not forwarded.");
     } else if (head->body_bytes > target->body_bytes_max) {
         downstream_respond(client, 413, "The request body is larger than the Ingress allows.");
+    } else if (!filters_begin(client)) {
+        downstream_respond(client, 431, "The request headers are too large for this route.");
     } else if (access_control_begin(client, route, head, from)) {
         exchange_choose(client, choose_version(client, route, head));
         if (client->state != CLIENT_LOGIN)
@@ -240,11 +251,16 @@ static void route_request(struct downstream *client, const struct http1_head *he
     forwarding_describe(client, head, address, &from);
     from.request_id = next_id(http, id);
     buf_auto_t normal = BUF_INIT;
+    struct route_request request = {.head = head, .secure = client->secure};
     struct bytes target = routes_normalize(head->target, &normal);
-    const struct route *route = routes_find(http->routes, http->found_count, head->host, target);
+    const struct route *route =
+        routes_find(http->routes, http->found_count, head->host, target, &request);
     const char *challenge = challenges_find(http, head);
     bool is_evasive = route != NULL && http->has_access_rules &&
                       routes_is_evasive(http->routes, http->found_count, head->host, target, route);
+    if (route != NULL)
+        route = routes_draw(http->routes, http->found_count, route,
+                            hash64_pair(http->ids_count, ~http->seed));
     note_request(client, head, from, route, target);
     buf_auto_t input = client->input; /* Keep the old buffer, because `head` points into it. */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
@@ -255,10 +271,12 @@ static void route_request(struct downstream *client, const struct http1_head *he
         dispatch_begin(client, head);
     else if (challenge != NULL)
         respond_to_challenge(client, challenge);
+    else if (request.work > ROUTE_REQUEST_WORK_MAX)
+        downstream_respond(client, 431, "The request is too large for the routes of this host.");
     else if (is_evasive)
         downstream_respond(client, 400, "The path could be read as one that has access rules.");
     else if (route != NULL)
-        follow_route(client, route, head, &from);
+        follow_route(client, route, head, &from, target);
     else
         downstream_respond(client, 404, "No Ingress has a route for this host and path.");
 }

@@ -369,27 +369,40 @@ static bool read_response(struct downstream *client, struct http1_head *head)
     }
 }
 
+/* Returns false if the route's edits make the head too large. */
+static bool write_response_head(const struct downstream *client, const struct http1_head *head,
+                                struct buf *out)
+{
+    const char *edits = client->target->filters.response_edits;
+    http1_forward_response(head,
+                           client->closes   ? HTTP1_CLOSE
+                           : client->is_1_0 ? HTTP1_KEEP_ALIVE
+                                            : HTTP1_PERSIST,
+                           out);
+    if (client->subrequest != NULL)
+        http1_add_fields(out, bytes_of_buf(&client->subrequest->cookies));
+    return edits == NULL || http1_edit_fields(out, edits);
+}
+
 static void take_response(struct downstream *client)
 {
     static struct http1_head head; /* Static because it is large; never used reentrantly. */
     struct buf out = BUF_INIT, response;
     if (!read_response(client, &head))
         return;
+    client->closes = client->closes || client->http->stopping || !client->request_body.done ||
+                     head.body == HTTP1_BODY_TO_END;
+    if (!write_response_head(client, &head, &out)) {
+        buf_fini(&out);
+        downstream_respond(client, 502, "The pod's response headers are too large for this route.");
+        return;
+    }
     client->responded = true;
     holding_end(client);
     forget_sent(client);
     client->status = head.status;
     client->pod_closes = head.closes;
-    client->closes = client->closes || client->http->stopping || !client->request_body.done ||
-                     head.body == HTTP1_BODY_TO_END;
     http1_framing_init(&client->response_body, &head);
-    http1_forward_response(&head,
-                           client->closes   ? HTTP1_CLOSE
-                           : client->is_1_0 ? HTTP1_KEEP_ALIVE
-                                            : HTTP1_PERSIST,
-                           &out);
-    if (client->subrequest != NULL)
-        http1_add_fields(&out, bytes_of_buf(&client->subrequest->cookies));
     struct stream *connection = client->connection; /* `pass_body` may free the client. */
     stream_cork(connection);
     stream_write(client->stream, (struct bytes){out.data, out.size_bytes});

@@ -135,7 +135,8 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     targets_init(http);
     holding_init(http);
     ASSERT(uv_timer_init(loop, &http->sweep) == 0 && uv_idle_init(loop, &http->next) == 0);
-    http->sweep.data = http->next.data = http;
+    ASSERT(uv_timer_init(loop, &http->limits) == 0);
+    http->sweep.data = http->limits.data = http->next.data = http;
     ASSERT(uv_timer_start(&http->sweep, on_sweep, SWEEP_MS, SWEEP_MS) == 0);
     if (http->has_plain)
         open_listener(http, &http->plain, plain_fd);

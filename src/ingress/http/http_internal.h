@@ -55,6 +55,18 @@ struct holding {
     uint32_t count_by_owner[OWNER_BUCKETS_COUNT];
 };
 
+/* What a route does besides forwarding (filters.c). A zeroed struct does nothing. */
+struct filters {
+    unsigned status; /* If not 0, the proxy responds itself. A 3xx is a redirect. */
+    /* The parts of the redirect's URL; NULL and 0 for those of the request. */
+    char *scheme, *host;
+    uint16_t port;
+    char *request_edits, *response_edits; /* See `http1_edit_fields`. May be NULL. */
+    uint64_t limit_ms;                    /* Of the whole exchange; 0 for none. */
+    struct target *mirror;                /* Or NULL. */
+    uint32_t mirror_share;                /* Out of INGRESS_MIRROR_ALL. */
+};
+
 /* A route's options and request counters. It lives as long as any of its requests. */
 struct target {
     RB_ENTRY(target) node;
@@ -68,6 +80,7 @@ struct target {
     bool pods_speak_h2;
     uint64_t body_bytes_max;
     uint64_t timeout_ms; /* Idle timeout for the pod or client during a request. */
+    struct filters filters;
     uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
     /* Admitted requests: their total, those that are open, and the integral of that number up to
      * `open_changed_ms`. */
@@ -142,9 +155,10 @@ struct downstream {
     struct buf response; /* The response head, until it is complete. */
     unsigned status;
     uint64_t started_ms;
-    uint64_t held_ms; /* Time from `started_ms` until the request last left a hold queue. */
-    bool is_open;     /* The request counts in the `open_count` of `version`. */
-    bool was_sent;    /* A pod may have received the request. */
+    uint64_t limit_ms; /* When the route's time limit is over, or 0. */
+    uint64_t held_ms;  /* Time from `started_ms` until the request last left a hold queue. */
+    bool is_open;      /* The request counts in the `open_count` of `version`. */
+    bool was_sent;     /* A pod may have received the request. */
     struct client_queue *held_in; /* A list of the target's `held`, or NULL. */
     TAILQ_ENTRY(downstream) in_held;
     struct rate_client *rate;      /* Counts the request toward its Ingress's limits, or is NULL. */
@@ -179,6 +193,7 @@ struct http {
     struct listener plain, secure;
     bool has_plain, has_secure, started, stopping;
     uv_timer_t sweep;
+    uv_timer_t limits;         /* Active while a request may have a time limit. */
     uv_idle_t next;            /* Active while `ready` is not empty. */
     struct client_queue ready; /* Clients with a pipelined request waiting. */
     struct client_queue idle;  /* Longest idle first. */
@@ -221,7 +236,7 @@ const char *challenges_find(struct http *http, const struct http1_head *head);
 void targets_init(struct http *http);
 /* Returns a target whose requests are not reported, with no reference so far. */
 struct target *target_new_unlisted(struct http *http, const char *backend_key, uint64_t timeout_ms);
-void target_release(struct http *http, struct target *target);
+void target_release(struct http *http, struct target *target); /* Accepts NULL. */
 /* Counts a finished request. Status 0 means that there was no response. */
 void target_count(struct target *target, unsigned status, uint64_t duration_ms);
 /* Count an admitted request as open, and as no longer open. */
@@ -273,6 +288,15 @@ void downstream_respond_with(struct downstream *client, unsigned status, const c
 /* Moves on to the next request after a response, or closes the connection. */
 void downstream_next(struct downstream *client);
 void downstream_free(struct downstream *client);
+
+/* filters.c */
+/* Writes the response of a route whose filters have a status. `normal` is the normalized target. */
+void filters_write_response(const struct downstream *client, const struct route *route,
+                            const struct http1_client *from, struct bytes normal, bool closes,
+                            struct buf *out);
+/* Applies the filters of the client's target to its request. Returns false if the head has become
+ * too large. */
+bool filters_begin(struct downstream *client);
 
 /* forwarding.c */
 /* Returns true if a connection from this address starts with a PROXY protocol header. */

@@ -35,7 +35,8 @@ void mirror_request(const struct downstream *client, struct target *version)
     struct http *http = client->http;
     size_t *owner_bytes = &http->mirrors_bytes_by_owner[version->owner_hash % OWNER_BUCKETS_COUNT];
     const size_t size_bytes = max_u64(client->sent.size_bytes, MIRROR_BYTES_MIN);
-    if (http->stopping ||
+    /* A copy must not displace a client, which the caller may be about to visit. */
+    if (http->stopping || http->clients_count >= http->clients_max ||
         !share_allows(SHARED_MIRRORED_BYTES,
                       (struct share_usage){*owner_bytes, http->mirrors_bytes}, size_bytes))
         return;

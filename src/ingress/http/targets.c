@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "http_internal.h"
 #include "ingress/feed.h"
 
@@ -111,10 +112,10 @@ void http_counts(struct http *http, bool all, struct buf *frames)
 }
 
 static struct target *find_or_add(struct http *http, const char *set, const struct route *route,
-                                  const char *backend)
+                                  const char *label, const char *backend)
 {
     buf_auto_t key = BUF_INIT;
-    buf_printf(&key, "%s %s %s %s", set, route->host, route->path, backend);
+    buf_printf(&key, "%s %s %s%s %s", set, route->host, route->path, label, backend);
     struct target *target = mem_alloc(1, sizeof(*target) + key.size_bytes + 1);
     memcpy(target->key, key.data, key.size_bytes);
     target->folded_path = BUF_INIT;
@@ -132,46 +133,115 @@ struct target *target_new_unlisted(struct http *http, const char *backend_key, u
     return target;
 }
 
-void target_release(struct http *http, struct target *target)
+/* Returns the mirror, whose reference passes to the caller, or NULL. */
+static struct target *clear_filters(struct filters *filters)
 {
-    ASSERT(target->references > 0);
-    if (--target->references > 0)
-        return;
-    if (target->key[0] != '\0') {
-        RB_REMOVE(targets, &http->targets, target);
-        ingress_put_frame(&http->dropped, INGRESS_COUNTS, bytes_of_string(target->key),
-                          (struct bytes){0});
-    }
-    backend_release(http->backends, target->backend);
-    mem_free(target->replacement);
-    buf_fini(&target->folded_path);
-    mem_free(target);
+    struct target *mirror = filters->mirror;
+    mem_free(filters->scheme);
+    mem_free(filters->host);
+    mem_free(filters->request_edits);
+    mem_free(filters->response_edits);
+    *filters = (struct filters){.status = 0};
+    return mirror;
 }
 
-static struct route take_route(struct http *http, const char *set, const struct target *options,
-                               struct ingress_reader *reader)
+void target_release(struct http *http, struct target *target)
 {
-    const char *host = ingress_take_string(reader), *path = ingress_take_string(reader);
-    bool exact = ingress_take_number(reader, 1) != 0;
+    while (target != NULL) {
+        ASSERT(target->references > 0);
+        if (--target->references > 0)
+            return;
+        if (target->key[0] != '\0') {
+            RB_REMOVE(targets, &http->targets, target);
+            ingress_put_frame(&http->dropped, INGRESS_COUNTS, bytes_of_string(target->key),
+                              (struct bytes){0});
+        }
+        struct target *mirror = clear_filters(&target->filters);
+        backend_release(http->backends, target->backend);
+        mem_free(target->replacement);
+        buf_fini(&target->folded_path);
+        mem_free(target);
+        target = mirror;
+    }
+}
+
+static char *take_optional_string(struct ingress_reader *reader)
+{
+    const char *text = ingress_take_string(reader);
+    return text[0] != '\0' ? mem_strdup(text) : NULL;
+}
+
+static void take_filters(struct http *http, struct target *target, struct ingress_reader *reader)
+{
+    struct filters *filters = &target->filters;
+    filters->limit_ms = ingress_take_number(reader, 8);
+    target->timeout_ms = max_u64(target->timeout_ms, filters->limit_ms);
+    filters->status = (unsigned)ingress_take_number(reader, 2);
+    filters->scheme = take_optional_string(reader);
+    filters->host = take_optional_string(reader);
+    filters->port = (uint16_t)ingress_take_number(reader, 2);
+    filters->request_edits = take_optional_string(reader);
+    filters->response_edits = take_optional_string(reader);
+    const char *mirror_key = ingress_take_string(reader);
+    const bool mirror_speaks_h2 = ingress_take_number(reader, 1) != 0;
+    filters->mirror_share = (uint32_t)ingress_take_number(reader, 4);
+    if (filters->mirror_share == 0)
+        return;
+    filters->mirror = target_new_unlisted(http, mirror_key, target->timeout_ms);
+    filters->mirror->references++;
+    filters->mirror->pods_speak_h2 = mirror_speaks_h2;
+    filters->mirror->owner_hash = target->owner_hash;
+}
+
+static void take_options(struct http *http, struct route *route, struct ingress_reader *reader)
+{
+    struct target *target = route->target;
+    route->spans_labels = true;
+    route->conditions.excludes_http = ingress_take_number(reader, 1) == 0;
+    route->conditions.excludes_https = ingress_take_number(reader, 1) == 0;
+    route->conditions.method = ingress_take_string(reader);
+    route->conditions.headers = ingress_take_string(reader);
+    route->conditions.parameters = ingress_take_string(reader);
+    route->weight = (uint32_t)ingress_take_number(reader, 4);
+    route->weight_total = (uint32_t)ingress_take_number(reader, 4);
+    target->pods_speak_h2 = ingress_take_number(reader, 1) != 0;
+    take_filters(http, target, reader);
+}
+
+/* `route` has the settings of the whole set, and so does `shared`. */
+static struct route take_route(struct http *http, const char *set, struct route route,
+                               const struct target *shared, struct ingress_reader *reader)
+{
+    route.host = ingress_take_string(reader);
+    route.path = ingress_take_string(reader);
+    route.exact = ingress_take_number(reader, 1) != 0;
     enum ingress_redirect redirect = (enum ingress_redirect)ingress_take_number(reader, 1);
     const char *backend_key = ingress_take_string(reader);
     struct backend *backend = backends_hold(http->backends, backend_key);
-    const char *replacement = ingress_take_string(reader);
-    struct target *target =
-        find_or_add(http, set, &(struct route){.host = host, .path = path}, backend_key);
+    char *replacement = take_optional_string(reader);
+    const bool replaces_all = ingress_take_number(reader, 1) != 0;
+    const bool has_options = ingress_take_number(reader, 1) != 0;
+    if (has_options)
+        route.owner = ingress_take_string(reader);
+    struct target *target = route.target =
+        find_or_add(http, set, &route, has_options ? ingress_take_string(reader) : "", backend_key);
     if (target->backend != NULL)
         backend_release(http->backends, target->backend);
     mem_free(target->replacement);
+    target_release(http, clear_filters(&target->filters));
     target->backend = backend;
-    target->replacement = replacement[0] != '\0' ? mem_strdup(replacement) : NULL;
-    target->replaces_all = ingress_take_number(reader, 1) != 0;
+    target->replacement = replacement;
+    target->replaces_all = replaces_all;
     target->redirect = redirect;
     target->is_on_demand = holding_is_on_demand(http, set, backend_key);
-    target->pods_speak_h2 = options->pods_speak_h2;
-    target->body_bytes_max = options->body_bytes_max;
-    target->timeout_ms = options->timeout_ms;
+    target->owner_hash = shared->owner_hash;
+    target->pods_speak_h2 = shared->pods_speak_h2;
+    target->body_bytes_max = shared->body_bytes_max;
+    target->timeout_ms = shared->timeout_ms;
     target->references++;
-    return (struct route){.host = host, .path = path, .exact = exact, .target = target};
+    if (has_options)
+        take_options(http, &route, reader);
+    return route;
 }
 
 static struct access_ranges take_ranges(struct ingress_reader *reader)
@@ -232,7 +302,7 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
     options.body_bytes_max = ingress_take_number(&reader, 8);
     options.timeout_ms = ingress_take_number(&reader, 8);
     const char *owner = ingress_take_string(&reader);
-    uint64_t owner_hash = hash64(owner, strlen(owner), http->seed);
+    options.owner_hash = hash64(owner, strlen(owner), http->seed);
     set->canary.weight_total = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.weight = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.mirrors = ingress_take_number(&reader, 1) != 0;
@@ -241,10 +311,8 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
     set->canary.cookie = ingress_take_string(&reader);
     const struct access_policy *access = take_access(http, set, &reader);
     while (ingress_has_more(&reader)) {
-        struct route route = take_route(http, set->key, &options, &reader);
-        route.order = order;
-        route.owner = owner;
-        ((struct target *)route.target)->owner_hash = owner_hash;
+        struct route route = take_route(
+            http, set->key, (struct route){.order = order, .owner = owner}, &options, &reader);
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
         if (access != NULL)
             protect_route(http, &route, access);

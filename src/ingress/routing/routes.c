@@ -5,6 +5,7 @@
 
 #include "base/bisect.h"
 #include "base/bytes.h"
+#include "base/integer.h"
 #include "base/percent.h"
 
 /* Returns the length without trailing slashes, because "/a/" equals "/a" for pathType Prefix. */
@@ -21,7 +22,8 @@ static bool is_default(const struct route *route)
     return route->path[0] == '\0';
 }
 
-/* Orders by host, then longer paths first, then exact before prefix, with defaults last. */
+/* Orders by host, then longer paths first, then exact before prefix, with defaults last, and then
+ * by conditions. */
 static int compare_places(const struct route *a, const struct route *b)
 {
     int order = strcmp(a->host, b->host);
@@ -36,7 +38,8 @@ static int compare_places(const struct route *a, const struct route *b)
         return order;
     if (a->exact != b->exact)
         return a->exact ? -1 : 1;
-    return (int)is_default(a) - (int)is_default(b);
+    order = (int)is_default(a) - (int)is_default(b);
+    return order != 0 ? order : compare_u64(b->conditions.rank, a->conditions.rank);
 }
 
 static int compare(const void *left, const void *right)
@@ -45,12 +48,18 @@ static int compare(const void *left, const void *right)
     if ((a->rules != NULL) != (b->rules != NULL))
         return a->rules != NULL ? 1 : -1;
     int order = compare_places(a, b);
-    return order != 0 ? order : a->order < b->order ? -1 : a->order > b->order;
+    if (order == 0)
+        order = compare_u64(a->order, b->order);
+    return order != 0 ? order : compare_u64(a->position, b->position);
 }
 
 size_t routes_sort(struct route *routes, size_t count)
 {
     size_t found_count = count, route = 0;
+    for (size_t i = 0; i < count; i++) {
+        routes[i].position = i;
+        routes[i].conditions.rank = route_conditions_rank(&routes[i].conditions);
+    }
     if (count > 0)
         qsort(routes, count, sizeof(routes[0]), compare);
     while (found_count > 0 && routes[found_count - 1].rules != NULL)
@@ -83,15 +92,6 @@ static size_t first_of_host(const struct route *routes, size_t count, const char
     return at < count && strcmp(routes[at].host, host) == 0 ? at : count;
 }
 
-static const struct route *find_of_host(const struct route *routes, size_t count, size_t first,
-                                        const char *owner, struct bytes path)
-{
-    for (size_t i = first; i < count && strcmp(routes[i].host, routes[first].host) == 0; i++)
-        if (strcmp(routes[i].owner, owner) == 0 && path_fits(&routes[i], path))
-            return &routes[i];
-    return NULL;
-}
-
 void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX])
 {
     size_t size_bytes = 0;
@@ -105,14 +105,6 @@ void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX]
     text[size_bytes] = '\0';
 }
 
-/* Returns `first`, the route for the more specific host. Returns `second` instead if `first` is
- * NULL, or if only `first` is a default route. */
-static const struct route *better(const struct route *first, const struct route *second)
-{
-    return first == NULL || (is_default(first) && second != NULL && !is_default(second)) ? second
-                                                                                         : first;
-}
-
 static struct bytes path_of(struct bytes target)
 {
     const uint8_t *query =
@@ -121,45 +113,95 @@ static struct bytes path_of(struct bytes target)
                           query != NULL ? (size_t)(query - target.data) : target.size_bytes};
 }
 
-/* Levels of host matching: the exact name, its wildcard, and any host. */
-#define LEVELS_COUNT 3
-
-/* Finds the index of the first route at each host level, or `count` if the level has none. Returns
- * the host's owner, or NULL. */
-static const char *find_levels(const struct route *routes, size_t count, struct bytes host,
-                               size_t ret_first[static LEVELS_COUNT])
-{
+/* A position among the routes whose host matches a name: first those for the name itself, then
+ * those of each wildcard from the longest to the shortest, and then those for any host. */
+struct host_cursor {
+    const struct route *routes;
+    size_t count, first, next;
     char name[ROUTE_HOST_BYTES_MAX];
+    char *rest;           /* The part of `name` that has the remaining wildcards, or NULL. */
+    size_t skipped_count; /* The labels that the current wildcard stands for. */
+};
+
+static void cursor_init(struct host_cursor *cursor, const struct route *routes, size_t count,
+                        struct bytes host)
+{
+    char *name = cursor->name;
     routes_clean_host(host, name);
-    ret_first[0] = name[0] != '\0' && name[0] != '*' ? first_of_host(routes, count, name) : count;
-    ret_first[1] = count;
-    char *dot = strchr(name, '.');
-    if (dot != NULL && dot != name) {
+    cursor->routes = routes;
+    cursor->count = count;
+    cursor->first = cursor->next =
+        name[0] != '\0' && name[0] != '*' ? first_of_host(routes, count, name) : count;
+    cursor->rest = name;
+    cursor->skipped_count = 0;
+}
+
+static bool cursor_widen(struct host_cursor *cursor)
+{
+    if (cursor->rest == NULL)
+        return false;
+    char *dot = strchr(cursor->rest, '.');
+    const bool has_label = dot != NULL && dot != cursor->rest;
+    if (has_label)
         dot[-1] = '*';
-        ret_first[1] = first_of_host(routes, count, dot - 1);
-    }
-    ret_first[2] = first_of_host(routes, count, "");
-    for (size_t i = 0; i < LEVELS_COUNT; i++)
-        if (ret_first[i] < count)
-            return routes[ret_first[i]].owner;
+    cursor->first = cursor->next =
+        first_of_host(cursor->routes, cursor->count, has_label ? dot - 1 : "");
+    cursor->rest = has_label ? dot + 1 : NULL;
+    cursor->skipped_count = has_label ? cursor->skipped_count + 1 : 0;
+    return true;
+}
+
+/* Returns NULL after the last route. */
+static const struct route *cursor_next(struct host_cursor *cursor)
+{
+    const struct route *routes = cursor->routes;
+    do {
+        while (cursor->next < cursor->count &&
+               strcmp(routes[cursor->next].host, routes[cursor->first].host) == 0) {
+            const struct route *route = &routes[cursor->next++];
+            if (cursor->skipped_count <= 1 || route->spans_labels)
+                return route;
+        }
+    } while (cursor_widen(cursor));
     return NULL;
 }
 
 const char *routes_owner(const struct route *routes, size_t count, struct bytes host)
 {
-    size_t first[LEVELS_COUNT];
-    return find_levels(routes, count, host, first);
+    struct host_cursor cursor;
+    cursor_init(&cursor, routes, count, host);
+    const struct route *route = cursor_next(&cursor);
+    return route != NULL ? route->owner : NULL;
 }
 
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
-                                struct bytes target)
+                                struct bytes target, struct route_request *request)
 {
-    size_t first[LEVELS_COUNT];
-    const struct route *route = NULL;
-    const char *owner = find_levels(routes, count, host, first);
-    for (size_t i = 0; i < LEVELS_COUNT && owner != NULL; i++)
-        route = better(route, find_of_host(routes, count, first[i], owner, path_of(target)));
-    return route;
+    struct host_cursor cursor;
+    const struct route *route, *fallback = NULL;
+    const struct bytes path = path_of(target);
+    const char *owner = NULL;
+    cursor_init(&cursor, routes, count, host);
+    while ((route = cursor_next(&cursor)) != NULL) {
+        owner = owner != NULL ? owner : route->owner;
+        if (strcmp(route->owner, owner) != 0 || !path_fits(route, path) ||
+            !route_conditions_hold(&route->conditions, request))
+            continue;
+        if (!is_default(route))
+            return route;
+        fallback = fallback != NULL ? fallback : route;
+    }
+    return fallback;
+}
+
+const struct route *routes_draw(const struct route *routes, size_t count, const struct route *found,
+                                uint64_t draw)
+{
+    if (found->weight_total == 0)
+        return found;
+    for (draw %= found->weight_total; draw >= found->weight && found + 1 < routes + count; found++)
+        draw -= found->weight;
+    return found;
 }
 
 bool routes_is_acme_challenge(struct bytes target)
@@ -279,22 +321,19 @@ static bool folded_path_fits(const struct route *route, const struct buf *folded
 bool routes_is_evasive(const struct route *routes, size_t count, struct bytes host,
                        struct bytes target, const struct route *matched)
 {
-    size_t first[LEVELS_COUNT];
+    struct host_cursor cursor;
+    const struct route *route;
     buf_auto_t folded = BUF_INIT;
     bool is_unclear = !routes_fold(target, &folded), is_past = false, is_evasive = false;
-    (void)find_levels(routes, count, host, first);
-    for (size_t level = 0; level < LEVELS_COUNT; level++)
-        for (size_t i = first[level];
-             i < count && !is_evasive && strcmp(routes[i].host, routes[first[level]].host) == 0;
-             i++) {
-            const struct route *route = &routes[i];
-            /* The routes after the match would lose to it, unless it is a default route. */
-            is_past = is_past || (route == matched && !is_default(matched));
-            if (route->access != NULL && route->access != matched->access &&
-                strcmp(route->owner, matched->owner) == 0)
-                is_evasive = is_unclear || (!is_past && !path_fits(route, path_of(target)) &&
-                                            folded_path_fits(route, &folded));
-        }
+    cursor_init(&cursor, routes, count, host);
+    while (!is_evasive && (route = cursor_next(&cursor)) != NULL) {
+        /* The routes after the match would lose to it, unless it is a default route. */
+        is_past = is_past || (route == matched && !is_default(matched));
+        if (route->access != NULL && route->access != matched->access &&
+            strcmp(route->owner, matched->owner) == 0)
+            is_evasive = is_unclear || (!is_past && !path_fits(route, path_of(target)) &&
+                                        folded_path_fits(route, &folded));
+    }
     return is_evasive;
 }
 

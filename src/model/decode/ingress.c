@@ -279,10 +279,29 @@ static void decode_certificates(struct model_decoder *decoder, const json_t *spe
         const json_t *item = model_decode_item(decoder, list, i);
         struct model_ingress_certificate *certificate = &ingress->certificates[i];
         certificate->secret = model_decode_text(decoder, item, "secretName");
+        certificate->secret_namespace = ingress->namespace_name;
         certificate->hosts =
             model_decode_strings(decoder, item, "hosts", &certificate->hosts_count);
     }
     ingress->certificates_count = count;
+}
+
+struct model_ingress model_ingress_empty(const char *namespace_name, const char *name)
+{
+    return (struct model_ingress){
+        .namespace_name = namespace_name,
+        .name = name,
+        .class_name = "",
+        .redirect = MODEL_INGRESS_REDIRECT_NONE,
+        .unenforced = "",
+        .body_bytes_max = UINT64_MAX,
+        .idle_timeout_ms = 1000 * IDLE_TIMEOUT_S_DEFAULT,
+        .canary = decode_canary(&(struct model_pairs){.count = 0}),
+        .access = {.secret = "",
+                   .realm = "",
+                   .forward = {"", "", "", "", "", "", "", ""},
+                   .problem = ""},
+    };
 }
 
 bool model_ingress_class_served(struct bytes body)

@@ -163,6 +163,27 @@ START_TEST(an_entry_goes_with_its_ingress_and_its_order)
 }
 END_TEST
 
+START_TEST(a_gateway_gets_a_certificate_in_its_own_namespace)
+{
+    (void)cluster_write(&c, 0, CORE_DELETE, "ingresses.networking.k8s.io/default/web", "",
+                        CORE_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_APPLY, "custom:GatewayClass.gateway.networking.k8s.io//c",
+                        "{\"spec\":{\"controllerName\":\"shoal.dev/gateway\"}}", CORE_ACK_LOCAL, 0);
+    (void)cluster_write(
+        &c, 0, CORE_APPLY, "custom:Gateway.gateway.networking.k8s.io/default/web",
+        "{\"metadata\":{\"annotations\":{\"kubernetes.io/tls-acme\":\"true\"}},\"spec\":{"
+        "\"gatewayClassName\":\"c\",\"listeners\":["
+        "{\"hostname\":\"a.test\",\"port\":443,\"protocol\":\"HTTPS\",\"tls\":{"
+        "\"certificateRefs\":[{\"name\":\"tls\"}]}},"
+        "{\"hostname\":\"b.test\",\"port\":443,\"protocol\":\"HTTPS\",\"tls\":{"
+        "\"certificateRefs\":[{\"name\":\"foreign\",\"namespace\":\"other\"}]}}]}}",
+        CORE_ACK_LOCAL, 0);
+    run(20000);
+    ck_assert(cluster_has(&c, 0, SECRET));
+    ck_assert_uint_eq(json_array_size(server.orders), 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/acme/controller");
@@ -172,6 +193,7 @@ int main(void)
     tcase_add_test(tcase, a_certificate_is_issued_and_renewed);
     tcase_add_loop_test(tcase, a_failure_of_the_node_is_reported_and_retried, 0, 3);
     tcase_add_test(tcase, an_entry_goes_with_its_ingress_and_its_order);
+    tcase_add_test(tcase, a_gateway_gets_a_certificate_in_its_own_namespace);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -248,10 +248,15 @@ START_TEST(redirects_to_https)
     ck_assert_int_eq(
         http1_read_request(bytes_of("GET /a?b HTTP/1.1\r\nHost: [::1]:80\r\n\r\n"), &head, &status),
         HTTP1_COMPLETE);
-    http1_redirect(head.host, head.target, true, &out);
+    http1_redirect(&(struct http1_location){308, true, head.host, 443, head.target}, true, &out);
     ck_assert_str_eq(buf_text(&out),
                      "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://[::1]/a?b\r\n"
                      "Content-Length: 0\r\nConnection: close\r\n\r\n");
+    ck_assert(http1_edit_fields(&out, "+A: 1\n+Ab: 2\n-a\n-LOCATION\n-HTTP/1.1\n+A: 3\n"));
+    ck_assert_str_eq(buf_text(&out), "HTTP/1.1 308 Permanent Redirect\r\nContent-Length: 0\r\n"
+                                     "Connection: close\r\nAb: 2\r\nA: 3\r\n\r\n");
+    for (size_t count = 5; count <= HTTP1_FIELDS_MAX + 1; count++)
+        ck_assert(http1_edit_fields(&out, "+B: 1\n") == (count <= HTTP1_FIELDS_MAX));
     buf_fini(&out);
 }
 END_TEST

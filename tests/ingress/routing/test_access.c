@@ -156,7 +156,7 @@ START_TEST(no_spelling_evades_the_rules_of_a_path)
     size_t count = routes_sort(routes, COUNT(routes));
     const struct bytes host = bytes_of_string("a.example");
     const struct bytes target = routes_normalize(bytes_of_string(targets[_i].target), &space);
-    const struct route *matched = routes_find(routes, count, host, target);
+    const struct route *matched = routes_find(routes, count, host, target, NULL);
     ck_assert_msg(routes_is_evasive(routes, count, host, target, matched) == targets[_i].is_evasive,
                   "%s", targets[_i].target);
     buf_fini(&space);

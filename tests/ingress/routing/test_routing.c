@@ -62,8 +62,91 @@ START_TEST(finds_routes)
     };
     size_t count = routes_sort(routes, sizeof(routes) / sizeof(routes[0]));
     const struct route *route =
-        routes_find(routes, count, bytes_of(wanted[_i].host), bytes_of(wanted[_i].target));
+        routes_find(routes, count, bytes_of(wanted[_i].host), bytes_of(wanted[_i].target), NULL);
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, wanted[_i].order);
+}
+END_TEST
+
+static const struct {
+    const char *request; /* The request line and any headers but Host. */
+    const char *host;
+    bool secure;
+    int order;
+} conditional[] = {
+    {"GET / HTTP/1.1", "a.example", false, 1},
+    {"GET / HTTP/1.1", "a.example", true, 7},
+    {"GET /?x=1&q=a%20b HTTP/1.1", "a.example", false, 2},
+    {"GET /?q=a+b&q=c HTTP/1.1", "a.example", false, 2},
+    {"GET /?q=c&q=a+b HTTP/1.1", "a.example", false, 1}, /* Only the first one counts. */
+    {"GET /?q=a+bc&Q=a+b HTTP/1.1", "a.example", false, 1},
+    {"GET /?q=a+b HTTP/1.1\r\nv: 1", "a.example", false, 3},
+    {"GET / HTTP/1.1\r\nV: 1\r\nW: 2=2", "a.example", false, 4},
+    {"GET / HTTP/1.1\r\nV: 11", "a.example", false, 1},
+    {"PUT / HTTP/1.1\r\nV: 1\r\nW: 2=2", "a.example", false, 5},
+    {"PUT /long HTTP/1.1", "a.example", false, 6},
+    {"GET / HTTP/1.1", "x.y.example", false, 7},
+    {"GET / HTTP/1.1", "x.y.b.example", false, 8},
+    {"GET / HTTP/1.1", "x.y.c.example", false, 7}, /* The wildcard of an Ingress has one label. */
+    {"GET /other HTTP/1.1", "y.c.example", false, -1},
+    {"GET / HTTP/1.1", "example", false, -1},
+};
+
+START_TEST(conditions_have_the_precedence_of_the_gateway_api)
+{
+#define ROUTE(name, prefix, number, ...)                                                           \
+    {                                                                                              \
+        name, prefix, false, number, NULL, "me", .spans_labels = true, .conditions = {             \
+            __VA_ARGS__                                                                            \
+        }                                                                                          \
+    }
+    struct route routes[] = {
+        ROUTE("a.example", "/", 1, .excludes_https = true),
+        ROUTE("a.example", "/", 2, .parameters = "q=a b\n"),
+        ROUTE("a.example", "/", 3, .headers = "V=1\n"),
+        ROUTE("a.example", "/", 4, .headers = "v=1\nw=2=2\n"),
+        ROUTE("a.example", "/", 5, .method = "PUT"),
+        ROUTE("a.example", "/long", 6, .method = ""),
+        ROUTE("*.example", "/", 7, .method = ""),
+        ROUTE("*.b.example", "/", 8, .method = ""),
+        {"*.c.example", "/c", false, 9, NULL, "other", .canary = NULL},
+    };
+    static struct http1_head head;
+    char text[200];
+    unsigned status;
+    (void)snprintf(text, sizeof(text), "%s\r\nHost: %s\r\n\r\n", conditional[_i].request,
+                   conditional[_i].host);
+    ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
+    const struct route *route =
+        routes_find(routes, routes_sort(routes, COUNT(routes)), head.host, head.target,
+                    &(struct route_request){&head, conditional[_i].secure, 0});
+    ck_assert_int_eq(route != NULL ? (int)route->order : -1, conditional[_i].order);
+}
+END_TEST
+
+START_TEST(the_work_for_a_request_is_bounded)
+{
+    static uint8_t target[16 << 10] = "/?a=b&";
+    static struct http1_head head = {.target = {target, sizeof(target)}};
+    const struct route_conditions conditions = {.parameters = "a=b\n"};
+    struct route_request request = {.head = &head};
+    size_t count = 0;
+    while (count < 1000 && route_conditions_hold(&conditions, &request))
+        count++;
+    ck_assert_uint_eq(count, ROUTE_REQUEST_WORK_MAX / sizeof(target));
+}
+END_TEST
+
+START_TEST(routes_share_requests_by_weight)
+{
+    struct route routes[] = {{"", "/", .owner = "me", .weight = 3, .weight_total = 10},
+                             {"", "/", .owner = "me", .weight = 1},
+                             {"", "/", .owner = "me", .weight = 6},
+                             {"", "/", .owner = "me", .weight = 1, .weight_total = 1}};
+    const size_t count = routes_sort(routes, COUNT(routes));
+    size_t drawn[COUNT(routes)] = {0};
+    for (uint64_t draw = 0; draw < 100; draw++)
+        drawn[routes_draw(routes, count, routes, draw)->position]++;
+    ck_assert(drawn[0] == 30 && drawn[1] == 10 && drawn[2] == 60);
 }
 END_TEST
 
@@ -227,6 +310,10 @@ int main(void)
     Suite *suite = suite_create("ingress/routing");
     TCase *tcase = tcase_create("routing");
     tcase_add_loop_test(tcase, finds_routes, 0, COUNT(wanted));
+    tcase_add_loop_test(tcase, conditions_have_the_precedence_of_the_gateway_api, 0,
+                        COUNT(conditional));
+    tcase_add_test(tcase, the_work_for_a_request_is_bounded);
+    tcase_add_test(tcase, routes_share_requests_by_weight);
     tcase_add_loop_test(tcase, normalizes_paths, 0, COUNT(spellings));
     tcase_add_loop_test(tcase, rewrites_paths, 0, COUNT(rewrites));
     tcase_add_test(tcase, attaches_canaries_to_routes);

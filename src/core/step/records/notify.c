@@ -6,6 +6,7 @@
 #include "alerts/controller.h"
 #include "base/bytes.h"
 #include "core_internal.h"
+#include "gateway/controller.h"
 #include "model/kind.h"
 #include "model/object/revision.h"
 
@@ -144,6 +145,7 @@ void records_mark_object(struct core *core, const char *key)
     control_name_changed(core->control, key, core->now.boot_ms);
     services_object_changed(core->services, key);
     acme_object_changed(core->certificates, core->store, key, core->now.boot_ms);
+    gateways_object_changed(core->gateways, core->store, key, core->now.boot_ms);
     alerts_object_changed(core->alerts, key, core->now.boot_ms);
     if (quarantined == NULL)
         control_object_written(core->control, core->store, key, core->takes_write, core->now);

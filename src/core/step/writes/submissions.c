@@ -34,6 +34,8 @@ void submissions_send(struct core *core)
                                                   .has_base = request->is_coordinated &&
                                                               request->verb != CONTROL_FETCH,
                                                   .base_hlc = request->base_hlc,
+                                                  .companion_key = request->companion_key,
+                                                  .companion_hlc = request->companion_hlc,
                                                   .ack = CORE_ACK_SHOWN,
                                                   .ack_timeout_ms = request->spread_ms});
     }

@@ -4,12 +4,12 @@
 
 #include "base/buf.h"
 #include "base/time.h"
-#include "model/kind.h"
+#include "model/decode/gateway.h"
 
 /* A TLS Secret, as one Ingress uses it. */
 struct acme_subject {
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    char ingress[MODEL_NAME_CHARS_MAX + 1];
+    char ingress[MODEL_INGRESS_NAME_BYTES]; /* Or a Gateway; see `model_ingress_name`. */
     char secret[MODEL_NAME_CHARS_MAX + 1];
 };
 

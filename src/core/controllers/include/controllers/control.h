@@ -121,6 +121,10 @@ struct control_request {
      * `base_hlc`, where 0 means that there is no object. */
     bool is_coordinated;
     uint64_t base_hlc;
+    /* For a status, the key and the version of its object, as in `struct core_request`. The key
+     * must stay valid until the reply. */
+    const char *companion_key;
+    uint64_t companion_hlc;
     uint32_t spread_ms;
     /* Called once, at the end of this or a later step, unless it is NULL. It must not submit
      * another request. */

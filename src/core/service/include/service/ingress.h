@@ -2,10 +2,14 @@
  * (docs/adr/0056). Both derive from the stored objects alone, so all nodes agree.
  *
  * A host belongs to the namespace of the oldest Ingress that has a route for it. A wildcard and ""
- * (rules without a host) count as separate hosts. Ingresses of other controllers are ignored. */
+ * (rules without a host) count as separate hosts. Ingresses of other controllers are ignored.
+ *
+ * Gateways and their routes claim hosts and use the budget in the same way (docs/adr/0238). Unless
+ * a function takes a decoded Ingress, its keys can also be theirs. */
 #ifndef SHOAL_SERVICE_INGRESS_H
 #define SHOAL_SERVICE_INGRESS_H
 
+#include "base/arena.h"
 #include "model/decode/ingress.h"
 #include "service/service.h"
 
@@ -24,6 +28,11 @@ const char *services_foreign_host_under(const struct services *services, const c
                                         const char *namespace_name);
 /* Returns true if the Ingress with this key is for Shoal and within the budget. O(log n). */
 bool services_ingress_is_admitted(const struct services *services, const char *key);
+/* Returns false unless the object with this key and body is admitted. Otherwise sets its routes and
+ * certificates, which are valid as long as both `arena` and the Service table. Release them with
+ * `model_ingress_fini`. Serve only the routes whose namespace owns their host. */
+bool services_ingress_routes(const struct services *services, const char *key, struct bytes body,
+                             struct arena *arena, struct model_ingress *ret_ingress);
 /* Returns true if a namespace other than this one has an Ingress. O(n). */
 bool services_others_have_ingresses(const struct services *services, const char *namespace_name);
 
@@ -33,8 +42,9 @@ typedef void ingress_problem_visit(void *context, const char *reason, const char
 void services_each_ingress_problem(const struct services *services, const char *key,
                                    ingress_problem_visit *visit, void *context);
 
-/* Visits the keys of the Ingresses whose problems have changed since `revision`. Returns the
- * revision for the next call; start with 0. O(n) if any has changed. */
+/* Visits the keys of the Ingresses whose problems have changed since `revision`, and of the objects
+ * of the Gateway API whose reports or routes have. Returns the revision for the next call; start
+ * with 0. O(n) if any has changed. */
 uint64_t services_each_changed_ingress(const struct services *services, uint64_t revision,
                                        void (*visit)(void *context, const char *key),
                                        void *context);

@@ -25,6 +25,10 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
                            struct bytes target, struct buf *out);
 /* Adds `fields`, which are complete lines, to the head that `head` ends with. */
 void http1_add_fields(struct buf *head, struct bytes fields);
+/* Changes the fields of `head`, which one of these functions wrote. `edits` are lines that apply in
+ * order: "-NAME\n" removes all fields of that name, and "+NAME: VALUE\n" adds one. Returns false if
+ * the head then exceeds the limits of the parser. O(edits * size of the head). */
+bool http1_edit_fields(struct buf *head, const char *edits);
 /* What a response announces about the client's connection. */
 enum http1_persistence {
     HTTP1_PERSIST,    /* It stays open, which is the default in HTTP/1.1. */
@@ -42,7 +46,13 @@ void http1_write_response_with(unsigned status, const char *text, const char *fi
 /* Replaces `secure`, `host` and `port` with those in the request's X-Forwarded-* fields, if they
  * are valid. Anyone can forge the fields, so call this only for a trusted peer. */
 void http1_trust_forwarded(const struct http1_head *head, struct http1_client *client);
-/* Writes a redirect to HTTPS. A port in `host` is ignored. */
-void http1_redirect(struct bytes host, struct bytes target, bool closes, struct buf *out);
+struct http1_location {
+    unsigned status;
+    bool secure;
+    struct bytes host; /* A port in it is ignored. */
+    uint16_t port;     /* 0 for the scheme's default. */
+    struct bytes target;
+};
+void http1_redirect(const struct http1_location *to, bool closes, struct buf *out);
 
 #endif

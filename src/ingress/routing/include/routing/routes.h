@@ -1,11 +1,12 @@
-/* Matches a request to a route by the most specific host, then the longest path. A lookup takes
- * O(log routes) plus a scan of that host's routes. */
+/* Matches a request to a route by the most specific host, then the longest path, and then the most
+ * conditions. A lookup takes O(log routes) for each label, plus a scan of that host's routes. */
 #ifndef SHOAL_ROUTING_ROUTES_H
 #define SHOAL_ROUTING_ROUTES_H
 
 #include "base/buf.h"
 #include "routing/access.h"
 #include "routing/canary.h"
+#include "routing/conditions.h"
 
 #define ROUTE_HOST_BYTES_MAX 254
 
@@ -25,6 +26,12 @@ struct route {
     const struct route *canary;         /* This route's canary, or NULL. Set by `routes_sort`. */
     const struct access_policy *access; /* NULL if the route serves every request. */
     const char *folded_path;            /* `routes_fold` of the path; only needed with `access`. */
+    bool spans_labels;                  /* A wildcard also matches several labels. */
+    struct route_conditions conditions;
+    /* Consecutive routes that differ only in their target share the requests by weight. Only the
+     * first has the total, which is otherwise 0. */
+    uint32_t weight, weight_total;
+    size_t position; /* The index before `routes_sort`, which breaks the remaining ties. */
 };
 
 /* Sorts the routes for `routes_find`, and links each to its canary with the lowest order. Returns
@@ -39,9 +46,12 @@ void routes_clean_host(struct bytes host, char ret_name[static ROUTE_HOST_BYTES_
 const char *routes_owner(const struct route *routes, size_t count, struct bytes host);
 /* Returns the matching route, or NULL. `count` is the result of `routes_sort`. `host` may include a
  * port, and `target` a query. Only routes of the host's owner match; an unmatched path never falls
- * through to another owner's wildcard. */
+ * through to another owner's wildcard. If `request` is NULL, no route with conditions matches. */
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
-                                struct bytes target);
+                                struct bytes target, struct route_request *request);
+/* Returns `found`, or one of the routes that share its requests. `draw` is a random number. */
+const struct route *routes_draw(const struct route *routes, size_t count, const struct route *found,
+                                uint64_t draw);
 
 /* Appends the target's path as the most lenient server would read it: fully decoded, in lowercase,
  * with "\" as "/", and without ";" parameters. Returns false if servers could read it as yet

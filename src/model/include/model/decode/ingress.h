@@ -1,4 +1,5 @@
-/* Decodes an Ingress into plain routes for the proxy, resolving patterns and annotations. Input
+/* Plain routes for the proxy. An Ingress is decoded into them, which resolves its patterns and
+ * annotations, and the objects of the Gateway API are compiled into them (service/ingress.h). Input
  * that is not canonical fails with ERROR_CORRUPT. */
 #ifndef SHOAL_MODEL_DECODE_INGRESS_H
 #define SHOAL_MODEL_DECODE_INGRESS_H
@@ -35,8 +36,51 @@ struct model_ingress_host {
     bool is_fallback;
 };
 
+/* What a request must have besides its host and path. "" matches every request. */
+struct model_route_conditions {
+    const char *method;
+    const char *headers;    /* Lines of the form "NAME=VALUE\n". */
+    const char *parameters; /* Of the query, in the same form. */
+};
+
+/* Changes to the headers, as lines that apply in order: "-NAME\n" and "+NAME: VALUE\n". */
+struct model_route_edits {
+    const char *request, *response;
+};
+
+/* The parts of a redirect's URL. "" and 0 stand for those of the request. */
+struct model_route_location {
+    const char *scheme, *host;
+    uint16_t port;
+};
+
+#define MODEL_ROUTE_MIRROR_ALL 1000000
+
+/* What a route can do beyond the rules of an Ingress. No string is NULL. */
+struct model_route_options {
+    const char *owner; /* The namespace that must own the host. */
+    const char *label; /* Distinguishes routes with the same host, path and Service. */
+    bool serves_http, serves_https;
+    struct model_route_conditions conditions;
+    /* Consecutive routes share their requests by weight. Only the first has the total. */
+    uint32_t weight, weight_total;
+    /* If not 0, the proxy responds with this status itself. A 3xx redirects to `location`. */
+    uint16_t status;
+    struct model_route_location location;
+    const char *service_namespace;
+    bool backend_h2;
+    struct model_route_edits edits;
+    uint64_t limit_ms; /* Of the whole exchange; 0 for none. */
+    struct model_route_mirror {
+        const char *namespace_name, *service, *port;
+        bool h2;
+        uint32_t share; /* Out of MODEL_ROUTE_MIRROR_ALL; 0 for no mirror. */
+    } mirror;
+};
+
 struct model_ingress_route {
-    const char *host; /* "*.example.com" matches one label; "" matches every host. */
+    /* "" matches every host. "*.example.com" matches one label, or several with `options`. */
+    const char *host;
     const char *path; /* Starts with "/"; "" for the default backend. */
     bool exact;       /* True for an exact match, false for a prefix match. */
     const char *service, *port;
@@ -44,10 +88,15 @@ struct model_ingress_route {
      * unchanged. */
     const char *replacement;
     bool replaces_all;
+    const struct model_route_options *options; /* NULL for the route of an Ingress. */
 };
 
 struct model_ingress_certificate {
     const char *secret; /* "" if there is none. */
+    const char *secret_namespace;
+    /* Further hosts to serve, each with the namespace that must own it. */
+    const struct model_pair *shared;
+    size_t shared_count;
     const char *const *hosts;
     size_t hosts_count; /* If 0, the certificate applies to the hosts of the routes. */
     bool requires_tls;  /* True if it names a Secret, or if ssl-redirect is "true". */
@@ -67,8 +116,8 @@ struct model_ingress_canary {
 };
 
 struct model_ingress {
-    const char *namespace_name, *name;
-    const char *class_name; /* "" if there is none. */
+    const char *namespace_name, *name; /* See `model_ingress_name`. */
+    const char *class_name;            /* "" if there is none. */
     struct model_ingress_route *routes;
     size_t routes_count;
     struct model_ingress_host *hosts; /* Without duplicates. */
@@ -89,6 +138,8 @@ struct model_ingress {
 
 int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingress,
                          struct error *error);
+/* Returns the settings of an Ingress without annotations, routes or memory of its own. */
+struct model_ingress model_ingress_empty(const char *namespace_name, const char *name);
 /* Returns true if the canonical IngressClass names Shoal as its controller. */
 bool model_ingress_class_served(struct bytes body);
 void model_ingress_fini(struct model_ingress *ingress); /* Accepts a zeroed struct. */

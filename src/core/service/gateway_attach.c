@@ -1,0 +1,412 @@
+/* Attaches routes to the listeners that allow them, and checks what a write would attach. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "model/decode/workload.h"
+#include "service/refresh.h"
+#include "services_internal.h"
+#include "store/objects.h"
+
+/* The comparisons for attaching the routes of one kind in one namespace, which take a few
+ * milliseconds. That is enough for 1,500 routes that each try all 64 listeners of a Gateway. */
+#define ATTACH_WORK_MAX ((size_t)1 << 18)
+/* What the lookup of a parent counts as, and an attachment, whose claim is sorted. */
+#define PARENT_WORK     16
+#define ATTACHMENT_WORK 32
+/* The combinations of listener and host name of one route. */
+#define ATTACHMENTS_MAX 256
+
+static const struct model_gateway_problem no_problem = {.reason = NULL};
+
+/* ---- Gateways */
+
+static struct ingress_record *find_gateway_record(const struct ingress_table *table,
+                                                  enum model_gateway_kind kind,
+                                                  const char *namespace_name, const char *name)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct ingress_record *record =
+        model_gateway_key(kind, namespace_name, name, key) ? ingress_table_find(table, key) : NULL;
+    return record != NULL && record->gateway != NULL ? record : NULL;
+}
+
+/* The nodes' other ports are not a tenant's to take. */
+static struct model_gateway_problem accept_listener(const struct ingress_table *table,
+                                                    const struct model_gateway_listener *listener)
+{
+    static const uint16_t standard_ports[] = {80, 443};
+    if (listener->problem.reason != NULL)
+        return listener->problem;
+    if (listener->port == standard_ports[listener->is_https] ||
+        (listener->port != 0 && listener->port == table->ports[listener->is_https]))
+        return no_problem;
+    return (struct model_gateway_problem){
+        "PortUnavailable", "the ingress proxy serves HTTP on port 80 and HTTPS on port 443", NULL};
+}
+
+static void accept_gateway(const struct ingress_table *table, struct ingress_record *record)
+{
+    struct gateway_report *report = &record->gateway->report;
+    const struct ingress_record *class =
+        find_gateway_record(table, MODEL_GATEWAY_CLASS, "", report->spec.class_name);
+    report->is_own = class != NULL && class->gateway->report.spec.is_for_shoal;
+    record->is_served = report->is_own;
+    if (!report->is_own)
+        return;
+    record->gateway->since_wall_ms = max_u64(record->created_wall_ms, class->created_wall_ms);
+    report->accepted = report->spec.problem.reason != NULL ? report->spec.problem
+                                                           : class->gateway->report.spec.problem;
+    for (size_t i = 0; i < report->spec.listeners_count; i++) {
+        report->listeners[i].accepted = report->accepted;
+        if (report->accepted.reason == NULL)
+            report->listeners[i].accepted = accept_listener(table, &report->spec.listeners[i]);
+    }
+}
+
+/* ---- Routes */
+
+struct attacher {
+    const struct ingress_table *table;
+    const struct store *store;
+    const struct ingress_record *replacement; /* A Gateway that is being written, or NULL. */
+    /* The route before this one, and what it shares with those of its kind and namespace. */
+    const struct ingress_record *last;
+    size_t work;
+    bool has_labels;
+    struct model_pairs labels;
+    struct model_pair name_label;
+    void *labels_memory;
+};
+
+static const struct model_pairs *namespace_labels(struct attacher *attacher, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (attacher->has_labels)
+        return &attacher->labels;
+    const struct store_object *object =
+        model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
+            ? store_object(attacher->store, model_key_format(&key, text))
+            : NULL;
+    attacher->has_labels = true;
+    /* Built-in namespaces are not stored, but every namespace has this label. */
+    attacher->name_label = (struct model_pair){"kubernetes.io/metadata.name", name};
+    attacher->labels = object != NULL ? model_labels_decode(object->body, &attacher->labels_memory)
+                                      : (struct model_pairs){&attacher->name_label, 1};
+    return &attacher->labels;
+}
+
+static void attacher_reset(struct attacher *attacher)
+{
+    model_labels_free(attacher->labels_memory);
+    attacher->labels_memory = NULL;
+    attacher->has_labels = false;
+    attacher->work = 0;
+}
+
+static bool listener_allows(struct attacher *attacher, const struct attachment *candidate)
+{
+    const struct gateway_report *gateway = &candidate->gateway->gateway->report;
+    const struct model_gateway_listener *listener = &gateway->spec.listeners[candidate->listener];
+    const struct model_gateway_object *route = &candidate->route->gateway->report.spec;
+    if (gateway->listeners[candidate->listener].accepted.reason != NULL ||
+        !listener->takes[route->kind])
+        return false;
+    if (listener->is_for_own_namespace)
+        return strcmp(route->namespace_name, gateway->spec.namespace_name) == 0;
+    attacher->work += listener->selector_size;
+    return listener->selector_size == 0 ||
+           model_selector_matches(&listener->selector,
+                                  namespace_labels(attacher, route->namespace_name));
+}
+
+/* Returns true if `pattern` matches every name that `host` does. */
+static bool pattern_includes(const char *pattern, const char *host)
+{
+    const size_t pattern_bytes = strlen(pattern), host_bytes = strlen(host);
+    if (pattern[0] != '*')
+        return pattern_bytes == 0 || strcmp(pattern, host) == 0;
+    return host_bytes >= pattern_bytes &&
+           strcmp(host + host_bytes - (pattern_bytes - 1), pattern + 1) == 0;
+}
+
+/* Adds the hosts that the route and the listener have in common. */
+static void attach_hosts(struct attacher *attacher, struct gateway_record *route,
+                         struct attachment attachment)
+{
+    const struct model_gateway_object *spec = &route->report.spec;
+    const struct model_gateway_object *gateway = &attachment.gateway->gateway->report.spec;
+    const char *own = gateway->listeners[attachment.listener].hostname;
+    bool has_own = false;
+    for (size_t i = 0; i < spec->hostnames_count || i == 0; i++) {
+        const char *wanted = spec->hostnames_count > 0 ? spec->hostnames[i] : "";
+        const bool is_own = pattern_includes(wanted, own);
+        attacher->work++;
+        if (is_own ? has_own : !pattern_includes(own, wanted))
+            continue;
+        has_own |= is_own;
+        attacher->work += ATTACHMENT_WORK;
+        attachment.host = is_own ? own : wanted;
+        attachment.owner = is_own ? gateway->namespace_name : spec->namespace_name;
+        MEM_GROW(route->attachments, route->attachments_count, route->attachments_capacity);
+        route->attachments[route->attachments_count++] = attachment;
+    }
+}
+
+static bool is_exhausted(const struct attacher *attacher, const struct gateway_record *route)
+{
+    return attacher->work > ATTACH_WORK_MAX || route->attachments_count > ATTACHMENTS_MAX;
+}
+
+static struct model_gateway_problem attach_to_parent(struct attacher *attacher,
+                                                     struct gateway_record *route,
+                                                     struct attachment attachment)
+{
+    const struct model_gateway_ref *parent = &route->report.spec.parents[attachment.parent];
+    const struct model_gateway_object *gateway = &attachment.gateway->gateway->report.spec;
+    const size_t count_before = route->attachments_count;
+    bool is_named = false, is_allowed = false;
+    for (size_t i = 0; i < gateway->listeners_count && !is_exhausted(attacher, route); i++) {
+        attacher->work++;
+        attachment.listener = i;
+        if ((parent->section[0] != '\0' &&
+             strcmp(parent->section, gateway->listeners[i].name) != 0) ||
+            (parent->port != 0 && parent->port != gateway->listeners[i].port))
+            continue;
+        is_named = true;
+        if (!listener_allows(attacher, &attachment))
+            continue;
+        is_allowed = true;
+        attach_hosts(attacher, route, attachment);
+    }
+    if (!is_named)
+        return (struct model_gateway_problem){
+            "NoMatchingParent", "the Gateway has no listener with this sectionName and port", NULL};
+    if (!is_allowed)
+        return (struct model_gateway_problem){
+            "NotAllowedByListeners",
+            "no accepted listener allows routes of this kind and namespace; see the status and "
+            "allowedRoutes of the Gateway",
+            NULL};
+    if (route->attachments_count == count_before)
+        return (struct model_gateway_problem){"NoMatchingListenerHostname",
+                                              "no hostname of the route matches that of a listener",
+                                              NULL};
+    return no_problem;
+}
+
+static const struct ingress_record *find_parent(const struct attacher *attacher,
+                                                const struct model_gateway_ref *ref)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_gateway_ref_is(ref, MODEL_GATEWAY_GROUP, "Gateway") ||
+        !model_gateway_key(MODEL_GATEWAY, ref->namespace_name, ref->name, key))
+        return NULL;
+    const struct ingress_record *record =
+        attacher->replacement != NULL && strcmp(attacher->replacement->key, key) == 0
+            ? attacher->replacement
+            : ingress_table_find(attacher->table, key);
+    return record != NULL && record->gateway != NULL && record->gateway->report.is_own ? record
+                                                                                       : NULL;
+}
+
+/* Sets the attachments of `route`, which is the state of `record` or a copy of it. */
+static void attach_route(struct attacher *attacher, const struct ingress_record *record,
+                         struct gateway_record *route)
+{
+    struct gateway_report *report = &route->report;
+    const struct ingress_record *last = attacher->last;
+    if (last != NULL && (last->gateway->report.spec.kind != report->spec.kind ||
+                         strcmp(last->namespace_name, record->namespace_name) != 0))
+        attacher_reset(attacher);
+    attacher->last = record;
+    const size_t work_before = attacher->work;
+    route->attachments_count = 0;
+    report->is_own = false;
+    const bool has_budget = attacher->table->has_gateway_class && !is_exhausted(attacher, route);
+    attacher->work += attacher->table->has_gateway_class * PARENT_WORK * report->spec.parents_count;
+    for (size_t i = 0; i < report->spec.parents_count; i++) {
+        const struct ingress_record *gateway =
+            has_budget ? find_parent(attacher, &report->spec.parents[i]) : NULL;
+        struct gateway_parent_report *parent = &report->parents[i];
+        *parent = (struct gateway_parent_report){gateway != NULL, report->spec.problem, NULL};
+        report->is_own |= parent->is_own;
+        if (gateway != NULL && parent->accepted.reason == NULL)
+            parent->accepted = attach_to_parent(
+                attacher, route,
+                (struct attachment){.route = record,
+                                    .gateway = gateway,
+                                    .parent = i,
+                                    .since_wall_ms = max_u64(record->created_wall_ms,
+                                                             gateway->gateway->since_wall_ms)});
+    }
+    route->work = attacher->work - work_before;
+    route->is_too_large = is_exhausted(attacher, route);
+    if (route->is_too_large)
+        route->attachments_count = 0;
+}
+
+static void charge_route(struct ingress_record *record)
+{
+    const struct gateway_record *route = record->gateway;
+    record->is_served = route->report.is_own;
+    record->usage = (struct ingress_usage){route->attachments_count == 0, 0, record->body_bytes};
+    for (size_t i = 0; i < route->attachments_count; i++) {
+        record->usage.routes_count += max_u64(route->entries_count, 1);
+        record->usage.size_bytes +=
+            route->entries_bytes + route->entries_count * strlen(route->attachments[i].host);
+    }
+}
+
+static bool is_route_record(const struct ingress_record *record)
+{
+    return record->gateway != NULL &&
+           model_gateway_kinds[record->gateway->report.spec.kind].is_route;
+}
+
+void gateways_attach(struct ingress_table *table, const struct store *store)
+{
+    struct attacher attacher = {.table = table, .store = store};
+    table->has_gateway_class = false;
+    for (size_t i = 0; i < table->records_count; i++) {
+        struct gateway_record *state = table->records[i]->gateway;
+        if (state != NULL && state->report.spec.kind == MODEL_GATEWAY) {
+            accept_gateway(table, table->records[i]);
+        } else if (state != NULL && state->report.spec.kind == MODEL_GATEWAY_CLASS) {
+            state->report.is_own = state->report.spec.is_for_shoal;
+            state->report.accepted = state->report.spec.problem;
+            table->has_gateway_class |= state->report.is_own;
+        }
+    }
+    for (size_t i = 0; i < table->records_count; i++)
+        if (is_route_record(table->records[i])) {
+            attach_route(&attacher, table->records[i], table->records[i]->gateway);
+            charge_route(table->records[i]);
+        }
+    attacher_reset(&attacher);
+}
+
+/* ---- Writes. A claim has the age of its objects, so an edit of an old one would take the host
+ * from a newer owner. A write therefore must not add a claim that conflicts. */
+
+static bool has_attachment(const struct ingress_record *stored, const struct attachment *wanted)
+{
+    for (size_t i = 0; stored != NULL && i < stored->gateway->attachments_count; i++) {
+        const struct attachment *known = &stored->gateway->attachments[i];
+        if (strcmp(known->host, wanted->host) == 0 && strcmp(known->owner, wanted->owner) == 0 &&
+            known->since_wall_ms <= wanted->since_wall_ms)
+            return true;
+    }
+    return false;
+}
+
+static bool attachments_are_free(const struct ingress_table *table,
+                                 const struct ingress_record *stored,
+                                 const struct gateway_record *route, struct buf *reason)
+{
+    if (route->is_too_large && (stored == NULL || !stored->gateway->is_too_large)) {
+        buf_printf(reason,
+                   "the route has more than %d combinations of listener and hostname, or its "
+                   "namespace has too many; name the listeners with sectionName",
+                   ATTACHMENTS_MAX);
+        return false;
+    }
+    for (size_t i = 0; i < route->attachments_count; i++) {
+        const struct attachment *attachment = &route->attachments[i];
+        if (!has_attachment(stored, attachment) &&
+            !ingress_table_host_is_free(table, attachment->host, attachment->owner,
+                                        attachment->gateway->namespace_name, reason))
+            return false;
+    }
+    return true;
+}
+
+static bool route_write_is_allowed(struct attacher *attacher, const struct ingress_record *stored,
+                                   struct ingress_record *record, struct buf *reason)
+{
+    const struct ingress_table *table = attacher->table;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *other = table->records[i];
+        if (other != stored && other->gateway != NULL &&
+            other->gateway->report.spec.kind == record->gateway->report.spec.kind &&
+            strcmp(other->namespace_name, record->namespace_name) == 0)
+            attacher->work += other->gateway->work;
+    }
+    attach_route(attacher, record, record->gateway);
+    charge_route(record);
+    return attachments_are_free(table, stored, record->gateway, reason);
+}
+
+static bool has_listener_for(const struct ingress_record *stored, const char *host)
+{
+    const struct gateway_report *report =
+        stored != NULL && stored->is_served ? &stored->gateway->report : NULL;
+    for (size_t i = 0; report != NULL && i < report->spec.listeners_count; i++)
+        if (report->listeners[i].accepted.reason == NULL &&
+            strcmp(report->spec.listeners[i].hostname, host) == 0)
+            return true;
+    return false;
+}
+
+/* Attaches a copy of the route, as if the Gateway had been written. */
+static bool route_stays_free(struct attacher *attacher, const struct ingress_record *record,
+                             struct buf *reason)
+{
+    struct gateway_record copy = {.report.spec = record->gateway->report.spec};
+    copy.report.parents =
+        MEM_NEW_ARRAY(struct gateway_parent_report, copy.report.spec.parents_count + 1);
+    attach_route(attacher, record, &copy);
+    const bool is_free = attachments_are_free(attacher->table, record, &copy, reason);
+    if (!is_free)
+        buf_printf(reason, "; this concerns the %s %s",
+                   model_gateway_kinds[copy.report.spec.kind].info.name,
+                   strchr(record->key, '/') + 1);
+    mem_free(copy.attachments);
+    mem_free(copy.report.parents);
+    return is_free;
+}
+
+static bool gateway_write_is_allowed(struct attacher *attacher, const struct ingress_record *stored,
+                                     struct ingress_record *record, struct buf *reason)
+{
+    const struct ingress_table *table = attacher->table;
+    const struct gateway_report *report = &record->gateway->report;
+    accept_gateway(table, record);
+    for (size_t i = 0; i < report->spec.listeners_count && record->is_served; i++) {
+        const char *host = report->spec.listeners[i].hostname;
+        if (host[0] != '\0' && report->listeners[i].accepted.reason == NULL &&
+            !has_listener_for(stored, host) &&
+            !ingress_table_host_is_free(table, host, record->namespace_name, NULL, reason))
+            return false;
+    }
+    attacher->replacement = record;
+    for (size_t i = 0; i < table->records_count && record->is_served; i++)
+        if (is_route_record(table->records[i]) &&
+            !route_stays_free(attacher, table->records[i], reason))
+            return false;
+    return true;
+}
+
+bool services_gateway_allows(const struct services *services, const struct store *store,
+                             const char *key, struct bytes body, struct buf *reason)
+{
+    const struct ingress_table *table = &services->ingresses;
+    const struct ingress_record *stored = ingress_table_find(table, key);
+    struct attacher attacher = {.table = table, .store = store};
+    struct ingress_record *record = ingress_record_new(&(struct store_object){
+        .key = key,
+        .body = body,
+        .created_wall_ms = stored != NULL ? stored->created_wall_ms : UINT64_MAX});
+    bool is_allowed = true;
+    if (is_route_record(record))
+        is_allowed = route_write_is_allowed(&attacher, stored, record, reason);
+    else if (record->gateway != NULL && record->gateway->report.spec.kind == MODEL_GATEWAY)
+        is_allowed = gateway_write_is_allowed(&attacher, stored, record, reason);
+    if (is_allowed && record->is_served)
+        is_allowed =
+            ingress_table_has_room(table, stored, record->namespace_name, record->usage, reason);
+    attacher_reset(&attacher);
+    ingress_record_free(record);
+    return is_allowed;
+}
