@@ -20,6 +20,8 @@
 #define CORE_FEATURE_FORWARD_AUTH 13
 /* Users of an OpenID Connect provider, and their groups (docs/adr/0216). */
 #define CORE_FEATURE_OIDC 13
+/* CSI drivers, their kinds and their volumes (docs/adr/0234). */
+#define CORE_FEATURE_CSI 13
 /* Source volumes (docs/adr/0201). */
 #define CORE_FEATURE_SOURCE_VOLUMES 13
 /* The ranks of a gang restart together (docs/adr/0199). */

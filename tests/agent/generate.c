@@ -334,8 +334,9 @@ static void settle_pod(struct prng *prng, json_t *spec)
 {
     static const char *const lists[] = {"initContainers", "containers"};
     const char *volume_sources[64] = {NULL};
-    for (size_t i = 0; model_volume_types[i].name != NULL; i++)
-        volume_sources[i] = model_volume_types[i].name;
+    for (size_t i = 0, count = 0; model_volume_types[i].name != NULL; i++)
+        if (model_volume_type_find(model_volume_types[i].name) == &model_volume_types[i])
+            volume_sources[count++] = model_volume_types[i].name;
     json_t *volumes = json_object_get(spec, "volumes");
     if (json_is_array(volumes) && prng_below(prng, 50) == 0)
         while (json_array_size(volumes) < POD_VOLUMES_MAX)

@@ -227,7 +227,8 @@ static bool may_use(const struct role *role, const char *method, const struct re
     if (!resource->namespaced || in[0] == '\0' ||
         is_among(resource->subresource, " status binding ") ||
         is_among(resource->plural,
-                 " resourcequotas limitranges endpoints endpointslices controllerrevisions "))
+                 " resourcequotas limitranges endpoints endpointslices controllerrevisions"
+                 " csistoragecapacities "))
         return false;
     return role->level >= (is_among(resource->plural, " roles rolebindings ") ? ADMIN : EDIT);
 }

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -186,6 +187,48 @@ START_TEST(a_reassigned_volume_does_not_show_the_claim_that_had_reserved_it)
 }
 END_TEST
 
+/* A PVC that this node has not seen may still exist, so its data must not be deleted. */
+START_TEST(a_missing_claim_does_not_release_the_volume_of_a_driver)
+{
+    call("POST", VOLUMES,
+         "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+         "\"capacity\":{\"storage\":\"1Gi\"},\"persistentVolumeReclaimPolicy\":\"Delete\","
+         "\"csi\":{\"driver\":\"a.example\",\"volumeHandle\":\"a\"},\"claimRef\":{\"name\":\"a\","
+         "\"namespace\":\"default\",\"uid\":\"11111111-1111-4111-8111-111111111111\"}}}",
+         201);
+    call("POST", CLAIMS, CLAIM("a", "\"volumeName\":\"a\","), 201);
+    settle();
+    expect(VOLUMES "/a", "status.phase", "Bound");
+    expect(CLAIMS "/a", "status.phase", "Pending");
+}
+END_TEST
+
+START_TEST(a_missing_driver_and_a_failed_attachment_are_problems)
+{
+#define ATTACHMENTS "/apis/storage.k8s.io/v1/volumeattachments"
+    call("POST", CLASSES, "{\"metadata\":{\"name\":\"a\"},\"provisioner\":\"a.example\"}", 201);
+    call("POST", CLAIMS, CLAIM("a", "\"storageClassName\":\"a\","), 201);
+    call("POST", ATTACHMENTS,
+         "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"attacher\":\"a.example\",\"nodeName\":\"a\","
+         "\"source\":{\"persistentVolumeName\":\"a\"}}}",
+         201);
+    settle();
+    expect(CLAIMS "/a", "status.phase", "Pending");
+    call("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "CSIDriverMissing"));
+    ck_assert_ptr_null(strstr(response.text, "AttachmentStuck"));
+    patch(ATTACHMENTS "/a/status", "{\"status\":{\"attachError\":{\"message\":\"no disk\"}}}", 200);
+    call("POST", "/apis/storage.k8s.io/v1/csinodes",
+         "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"drivers\":[{\"name\":\"a.example\","
+         "\"nodeID\":\"a\"}]}}",
+         201);
+    settle();
+    call("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_null(strstr(response.text, "CSIDriverMissing"));
+    ck_assert_ptr_nonnull(strstr(response.text, "has not attached it: no disk"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/storage_classes");
@@ -198,6 +241,8 @@ int main(void)
     tcase_add_test(tcase, a_quota_for_the_builtin_class_counts_claims_without_a_class);
     tcase_add_test(tcase, a_claim_has_the_size_of_the_volume_that_a_user_defined);
     tcase_add_test(tcase, a_reassigned_volume_does_not_show_the_claim_that_had_reserved_it);
+    tcase_add_test(tcase, a_missing_claim_does_not_release_the_volume_of_a_driver);
+    tcase_add_test(tcase, a_missing_driver_and_a_failed_attachment_are_problems);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

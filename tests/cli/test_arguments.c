@@ -36,7 +36,6 @@ static const struct misuse misuses[] = {
     {{"get", "pods", "deploy/web"}, 2, "either KIND NAME... or KIND/NAME..., not both"},
     {{"get", "pod/"}, 2, "'pod/' is not KIND/NAME"},
     {{"get", "podz"}, 1, "unknown resource type 'podz'; did you mean pod"},
-    {{"get", "csidrivers"}, 1, "Shoal does not support csidrivers yet"},
     {{"get", "images"}, 1, "type 'images': `shoal image list`"},
     {{"apply"}, 2, "specify what to apply with -f FILE, a directory, or -"},
     {{"apply", "web.yaml"}, 2, "unexpected argument 'web.yaml'"},

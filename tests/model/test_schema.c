@@ -11,7 +11,7 @@
 #include "model/schema/schema.h"
 #include "support.h"
 
-#define OBJECTS_MAX 256
+#define OBJECTS_MAX 512
 
 static const struct model_schema_object *objects[OBJECTS_MAX];
 static size_t objects_count;

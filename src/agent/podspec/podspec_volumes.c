@@ -142,6 +142,9 @@ int podspec_build_volumes(struct podspec *podspec, const struct podspec_place *p
     for (size_t i = 0; i < spec->volumes_count; i++) {
         const struct model_volume *volume = &spec->volumes[i];
         const struct volume_context context = {podspec, place, volume, podspec->volume_images[i]};
+        if (volume_builders[volume->kind] == NULL)
+            return error_set(error, ERROR_UNSUPPORTED, "volume %s: this agent cannot mount it",
+                             volume->name);
         if (volume->has_unknown_medium)
             return error_set(
                 error, ERROR_INVALID,

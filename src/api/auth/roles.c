@@ -62,7 +62,7 @@ static const struct {
     {"", "limitranges", LEVEL_VIEW, LEVEL_OWNER, false},
     /* These objects can give pods access to host directories. */
     {"", "persistentvolumes", LEVEL_VIEW, LEVEL_OWNER, false},
-    {"storage.k8s.io", "storageclasses", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"storage.k8s.io", NULL, LEVEL_VIEW, LEVEL_OWNER, false},
     /* These objects can make nodes connect to arbitrary addresses (CVE-2021-25740). */
     {"", "endpoints", LEVEL_VIEW, LEVEL_OWNER, false},
     {"discovery.k8s.io", "endpointslices", LEVEL_VIEW, LEVEL_OWNER, false},

@@ -6,7 +6,6 @@
 #include "definitions.h"
 #include "local_groups.h"
 #include "model/encoding/json_field.h"
-#include "model/schema/unsupported_kinds.h"
 #include "shoal/quarantine.h"
 
 const struct review_resource review_resources[] = {
@@ -53,10 +52,6 @@ json_t *discovery_local_groups(struct api *api)
     for (size_t i = 0; i < REVIEWS_COUNT; i++)
         discovery_add_version(groups, review_resources[i].group, "v1");
     discovery_add_version(groups, METRICS_GROUP, METRICS_VERSION);
-    const struct model_unsupported *absent = NULL;
-    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
-        if (absent->group[0] != '\0')
-            discovery_add_version(groups, absent->group, absent->version);
     return groups;
 }
 

@@ -76,6 +76,13 @@ static json_t *policy_status(struct api *api, const struct core_object *object)
                      "typeChecking");
 }
 
+/* The status until an attacher writes one. */
+static json_t *attachment_status(struct api *api, const struct core_object *object)
+{
+    (void)api, (void)object;
+    return json_pack("{s:b}", "attached", 0);
+}
+
 static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.each = pods_each,
                         .find = pods_find,
@@ -154,6 +161,10 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
                                      .initial_status = pending_volume_status,
                                      .enrich = volume_enrich},
     [MODEL_KIND_STORAGECLASS] = {.implicit = &implicit_storage_class},
+    [MODEL_KIND_CSIDRIVER] = {.needs_version = true},
+    [MODEL_KIND_CSINODE] = {.needs_version = true},
+    [MODEL_KIND_CSISTORAGECAPACITY] = {.needs_version = true},
+    [MODEL_KIND_VOLUMEATTACHMENT] = {.status = attachment_status, .needs_version = true},
     [MODEL_KIND_ENDPOINTS] = {.each = endpoints_each,
                               .find = endpoints_find,
                               .follows_services = true,

@@ -185,6 +185,15 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                             "shoal.dev/replicas=1`. If the data needs none, use 0 instead of 1.",
     [HINT_NOT_SHARED] = "To use it on several nodes, upgrade all nodes, then delete the PVC and "
                         "create it again. The files are kept.",
+    [HINT_CSI_DRIVER] = "Install the CSI driver, or repair its pods. `shoal get csinodes -o yaml` "
+                        "shows the drivers of each node.",
+    [HINT_CSI_PROVISIONING] =
+        "Check the logs of the CSI driver's provisioner. `shoal get events -n "
+        "{namespace}` shows what it has reported.",
+    [HINT_CSI_ATTACHMENT] =
+        "Stop any pod that holds the volume on another node, or check the logs of "
+        "the CSI driver's attacher. `shoal get volumeattachments` shows where "
+        "volumes are attached.",
     [HINT_SINGLE_NODE] = "Add a node, or configure off-site backups.",
     [HINT_FAILOVER_WITHHELD] = "Bring the volume's node back, or accept the loss with `shoal "
                                "volume failover {name} -n {namespace}`.",

@@ -49,6 +49,7 @@ static const struct stage {
     {.kind = &model_kind_cronjob, .diagnose = diagnose_schedule},
     {.kind = &model_kind_pipeline, .diagnose = diagnose_schedule},
     {.kind = &model_kind_persistentvolumeclaim, .diagnose = diagnose_pvc},
+    {.kind = &model_kind_volumeattachment, .diagnose = diagnose_attachment},
     {.run = refresh_services},
     {.kind = &model_kind_ingress, .diagnose = diagnose_ingress},
     {.kind = &model_gateway_kinds[MODEL_GATEWAY].info, .diagnose = diagnose_ingress},

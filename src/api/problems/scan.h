@@ -153,6 +153,12 @@ void attribute_clients(struct problem_scan *scan);
 /* ---- volumes.c */
 void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base);
 
+/* ---- csi.c */
+void diagnose_attachment(struct problem_scan *scan, const struct core_object *object,
+                         struct finding base);
+/* Takes the presented PVC. */
+void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct finding base);
+
 /* ---- network.c */
 void diagnose_ingress(struct problem_scan *scan, const struct core_object *object,
                       struct finding base);

@@ -240,6 +240,7 @@ void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, s
     (void)snprintf(label, sizeof(label), "pvc/%s in %s", base.name, base.namespace_name);
     base.label = label;
     diagnose_sharing(scan, object, pvc, base);
+    diagnose_driver(scan, pvc, base);
     if (!diagnose_restore(scan, pvc, base))
         diagnose_copies(scan, object, pvc, base);
 }

@@ -10,7 +10,6 @@
 #include "custom/local_groups.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "model/schema/unsupported_kinds.h"
 #include "read.h"
 #include "request/routes.h"
 
@@ -62,26 +61,6 @@ static json_t *resource(const struct model_kind_info *info)
         (void)json_object_set(json, "categories", field_at(spec, "names.categories"));
     }
     return json;
-}
-
-/* Builds the discovery entry of an unsupported resource, so that clients send their request and get
- * a clear error. The entry has no verbs, which hides it from user-facing listings. */
-static json_t *absent_resource(const struct model_unsupported *absent)
-{
-    json_t *json =
-        json_pack("{s:s, s:s, s:b, s:s, s:[]}", "name", absent->plural, "singularName", "",
-                  "namespaced", !absent->cluster_wide, "kind", absent->name, "verbs");
-    if (absent->short_name != NULL)
-        (void)json_object_set_new(json, "shortNames", json_pack("[s]", absent->short_name));
-    return json;
-}
-
-static void add_absent(json_t *list, const char *group, const char *version)
-{
-    const struct model_unsupported *absent = NULL;
-    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
-        if (strcmp(absent->group, group) == 0 && strcmp(absent->version, version) == 0)
-            (void)json_array_append_new(list, absent_resource(absent));
 }
 
 /* HEAD and OPTIONS have no verbs of their own. */
@@ -150,7 +129,6 @@ static json_t *resources_of(struct api *api, const char *group, const char *vers
         add_metered(list, "pods", "PodMetrics", true);
     }
     add_reviews(list, group, version);
-    add_absent(list, group, version);
     return list;
 }
 

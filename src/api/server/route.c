@@ -22,7 +22,6 @@
 #include "kinds/kinds.h"
 #include "leases/leases.h"
 #include "metrics/metrics.h"
-#include "model/schema/unsupported_kinds.h"
 #include "model/validation/name.h"
 #include "openapi/openapi.h"
 #include "problems/problems.h"
@@ -443,26 +442,6 @@ static void serve_resource(struct api_request *request, const struct model_kind_
         respond_not_found(request, kind, path.name);
 }
 
-/* Responds with 404, and explains if the path is a Kubernetes resource that Shoal does not
- * support. */
-static void reject_path(struct api_request *request)
-{
-    const struct resource_url *url = &request->url;
-    const struct model_unsupported *absent =
-        url->resource != NULL
-            ? model_unsupported_find_resource(url->group, url->version, url->resource)
-            : NULL;
-    const char *instead = absent != NULL ? model_unsupported_advice(absent->name) : NULL;
-    if (instead != NULL)
-        respond_failure(request, 404, "NotFound", NULL, "Shoal does not support %s: %s",
-                        absent->plural, instead);
-    else if (absent != NULL)
-        respond_failure(request, 404, "NotFound", NULL, "Shoal does not support %s yet",
-                        absent->plural);
-    else
-        respond_unserved(request);
-}
-
 /* ---- Fixed paths */
 
 void route_headers(struct api_request *request)
@@ -527,5 +506,5 @@ void route(struct api_request *request)
     else if (kind != NULL || (kind = definitions_resolve(request)) != NULL)
         serve_resource(request, kind);
     else if (!definitions_fetch(request))
-        reject_path(request);
+        respond_unserved(request);
 }

@@ -61,7 +61,31 @@ static bool fails_replaceable_pod(const json_t *pod, const json_t *status)
            strcmp(field_text(pod, "status.phase"), "Failed") != 0;
 }
 
+static bool is_external_job(const json_t *job)
+{
+    return model_job_is_external(json_object_get(job, "spec"));
+}
+
 static const struct status_rules external_job = {.all = true, .check = external_job_check};
+
+static bool is_external_claim(const json_t *pvc)
+{
+    return field_at(pvc, "status.shoal.driver") != NULL;
+}
+
+/* The computed capacity is the volume's. It must stop following that with the resizer's first
+ * write, because the volume grows before its file system does. */
+static void keep_capacity(const json_t *shown, const json_t *stored, const json_t *written,
+                          json_t *kept)
+{
+    (void)shown, (void)stored;
+    if (json_object_get(written, "capacity") != NULL)
+        (void)json_object_set(kept, "capacity", json_object_get(written, "capacity"));
+}
+
+static const char *const resizer_fields[] = {
+    "capacity", "allocatedResources", "allocatedResourceStatuses", "modifyVolumeStatus", NULL};
+static const struct status_rules external_claim = {.fields = resizer_fields, .keep = keep_capacity};
 
 static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.fields = pod_fields,
@@ -81,11 +105,16 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_REPLICASET] = {.fields = only_conditions},
     [MODEL_KIND_REPLICATIONCONTROLLER] = {.fields = only_conditions},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.fields = only_conditions},
-    [MODEL_KIND_JOB] = {.fields = only_conditions, .external = &external_job},
+    [MODEL_KIND_JOB] = {.fields = only_conditions,
+                        .is_external = is_external_job,
+                        .external = &external_job},
     [MODEL_KIND_CRONJOB] = {.fields = only_conditions},
     [MODEL_KIND_RESOURCEQUOTA] = {.fields = only_conditions},
     [MODEL_KIND_PODDISRUPTIONBUDGET] = {.fields = budget_fields},
-    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.fields = only_conditions},
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.fields = only_conditions,
+                                          .is_external = is_external_claim,
+                                          .external = &external_claim},
+    [MODEL_KIND_VOLUMEATTACHMENT] = {.all = true},
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.all = true},
     [MODEL_KIND_APISERVICE] = {.fields = only_conditions},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.fields = only_conditions,
@@ -98,10 +127,8 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
 
 const struct status_rules *status_rules(const struct model_kind_info *kind, const json_t *object)
 {
-    const struct status_rules *external = rules[kind->kind].external;
-    if (external != NULL && model_job_is_external(json_object_get(object, "spec")))
-        return external;
-    return &rules[kind->kind];
+    const struct status_rules *own = &rules[kind->kind];
+    return own->external != NULL && own->is_external(object) ? own->external : own;
 }
 
 bool status_is_writable(const struct model_kind_info *kind)

@@ -25,7 +25,8 @@ struct status_rules {
     void (*show)(const json_t *stored, json_t *object);
     /* Optional. Returns true if the written status is a request to delete `object`. */
     bool (*deletes)(const json_t *object, const json_t *status);
-    /* Optional. The rules for an object whose managedBy names another controller. */
+    /* Optional. The rules for an object that another controller manages. */
+    bool (*is_external)(const json_t *object);
     const struct status_rules *external;
 };
 const struct status_rules *status_rules(const struct model_kind_info *kind, const json_t *object);

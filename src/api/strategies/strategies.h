@@ -60,6 +60,15 @@ bool grant_reload(struct api_request *request, json_t *json, struct model_object
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 
+/* ---- storage.c */
+/* Rejects a new object while an older agent is a member. */
+bool csi_admit(struct api_request *request, const struct model_object *object);
+/* Likewise, for a PersistentVolume or a StorageClass of a CSI driver. */
+bool external_storage_admit(struct api_request *request, const struct model_object *object);
+/* Warns if a generic ephemeral volume in the pod template names the class of a CSI driver. */
+void ephemeral_volumes_warn(struct api_request *request, const struct model_kind_info *kind,
+                            struct bytes body);
+
 /* ---- ingresses.c */
 /* Rejects a new auth-url while an older agent would deny every request because of it. */
 bool ingress_admit(struct api_request *request, const struct model_object *object);

@@ -8,21 +8,21 @@
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/reservation.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
+#include "model/object/volume_attachment.h"
 #include "model/object/volume_policy.h"
 #include "model/units/quantity.h"
 #include "replicas.h"
 #include "shoal/storage_classes.h"
 
 /* ---- Protection finalizers. They are always shown, but only a PVC that was deleted while a pod
- * used it stores one (docs/adr/0165). A node keeps the data of a volume until no pod uses it,
- * whatever happens to the objects. */
-
-#define VOLUME_PROTECTION "kubernetes.io/pv-protection"
+ * used it stores one (docs/adr/0165), and an external volume that was deleted while bound. A node
+ * keeps the data of other volumes until no pod uses it, whatever happens to the objects. */
 
 static void remove_protection(json_t *json, const char *finalizer)
 {
@@ -115,9 +115,11 @@ static json_t *read_volume(struct api *api, const char *name)
                : NULL;
 }
 
+/* Returns true for a volume that Shoal has not provisioned. */
 static bool is_user_defined(const json_t *volume)
 {
-    return volume != NULL && field_at(volume, "spec.csi") == NULL;
+    return volume != NULL &&
+           (field_at(volume, "spec.csi") == NULL || model_volume_is_external(volume));
 }
 
 void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
@@ -173,11 +175,29 @@ static bool allows_expansion(struct api *api, const struct core_object *pvc, con
     return !is_user_defined(volume);
 }
 
+/* Warns about the settings that the PVC's class does not apply. */
+static void warn_of_class(struct api_request *request, struct bytes body)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object class;
+    struct model_volume_policy policy;
+    const bool is_external = model_claim_class_key(body, key) &&
+                             core_object(request->api->host.core, key, &class) &&
+                             model_class_decode(class.body).is_external;
+    model_volume_policy_decode(body, (struct bytes){.data = NULL}, &policy);
+    if (is_external && policy.replicas > 0)
+        respond_warning(request, "Shoal does not replicate the volumes of a CSI driver");
+    if (!is_external && model_json_contains(body, "\"volumeAttributesClassName\":", 1))
+        respond_warning(request, "spec.volumeAttributesClassName: ignored, unless the volume "
+                                 "belongs to a CSI driver");
+}
+
 bool pvc_admit(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     char key[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
     struct core_object pvc;
+    warn_of_class(request, body);
     if (!core_object(request->api->host.core, model_key_format(&object->key, key), &pvc) ||
         !find_volume_name(request->api, &pvc, volume) ||
         requested_bytes(body) <= requested_bytes(pvc.body) ||
@@ -232,10 +252,14 @@ json_t *pvc_status(struct api *api, const struct core_object *object)
         return json_pack("{s:s}", "phase", "Pending");
     json_auto_t *json = present_body(api, object);
     json_auto_t *volume = read_volume(api, name);
-    return json_pack("{s:s, s:O*, s:{s:O*}, s:o}", "phase", "Bound", "accessModes",
+    json_t *placement = placement_status(api, object);
+    if (model_volume_is_external(volume))
+        (void)json_object_set(placement, "driver", field_at(volume, "spec.csi.driver"));
+    return json_pack("{s:s, s:O*, s:{s:O*}, s:O*, s:o}", "phase", "Bound", "accessModes",
                      field_at(is_user_defined(volume) ? volume : json, "spec.accessModes"),
-                     "capacity", "storage", capacity_of(json, volume), "shoal",
-                     placement_status(api, object));
+                     "capacity", "storage", capacity_of(json, volume),
+                     "currentVolumeAttributesClassName",
+                     field_at(volume, "spec.volumeAttributesClassName"), "shoal", placement);
 }
 
 /* ---- PersistentVolumes */
@@ -290,6 +314,8 @@ static json_t *claim_ref_of(struct api *api, const json_t *volume)
     struct model_owner owners[MODEL_OWNERS_MAX];
     struct model_key key;
     char uid[MODEL_UID_TEXT_BYTES];
+    if (model_volume_is_external(volume) && field_at(volume, "spec.claimRef.uid") != NULL)
+        return NULL;
     if (!is_user_defined(volume) || !find_holder(api, volume, &binding) ||
         model_owners_of(binding.body, owners) == 0 || !model_key_parse(owners[0].key, &key))
         return NULL;
@@ -302,24 +328,11 @@ void volume_enrich(struct api *api, const struct core_object *object, json_t *js
 {
     json_t *claim_ref = claim_ref_of(api, json);
     (void)object;
-    add_protection(json, VOLUME_PROTECTION);
+    add_protection(json, MODEL_FINALIZER_PV_PROTECTION);
     if (claim_ref != NULL)
         (void)json_object_set_new(json_object_get(json, "spec"), "claimRef", claim_ref);
     if (!is_user_defined(json))
         show_class(json);
-}
-
-/* Removes the values that `volume_enrich` added, if the client only sent them back. */
-bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
-{
-    json_auto_t *stored = path->name != NULL ? read_volume(request->api, path->name) : NULL;
-    json_auto_t *shown = claim_ref_of(request->api, stored);
-    remove_protection(json, VOLUME_PROTECTION);
-    if (json_equal(shown, field_at(json, "spec.claimRef")))
-        restore_stored(json, stored, "claimRef");
-    if (!is_user_defined(json))
-        hide_class(json, stored);
-    return true;
 }
 
 static bool has_pvc(struct api *api, const json_t *volume)
@@ -333,6 +346,30 @@ static bool has_pvc(struct api *api, const json_t *volume)
            memcmp(pvc.uid, uid, sizeof(uid)) == 0;
 }
 
+/* Removes the values that `volume_enrich` added, if the client only sent them back. */
+bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
+{
+    json_auto_t *stored = path->name != NULL ? read_volume(request->api, path->name) : NULL;
+    json_auto_t *shown = claim_ref_of(request->api, stored);
+    if (!model_volume_is_external(stored) ||
+        field_at(stored, "metadata.deletionTimestamp") == NULL || !has_pvc(request->api, stored))
+        remove_protection(json, MODEL_FINALIZER_PV_PROTECTION);
+    if (json_equal(shown, field_at(json, "spec.claimRef")))
+        restore_stored(json, stored, "claimRef");
+    if (!is_user_defined(json))
+        hide_class(json, stored);
+    return true;
+}
+
+/* A provisioner deletes a Released volume's data, so a missing PVC is not enough for that. */
+static bool is_released(struct api *api, const json_t *volume)
+{
+    const char *policy = field_text(volume, "spec.persistentVolumeReclaimPolicy");
+    return model_volume_is_external(volume) && strcmp(policy, "Retain") != 0
+               ? model_volume_is_released(volume)
+               : !has_pvc(api, volume);
+}
+
 json_t *volume_status(struct api *api, const struct core_object *object)
 {
     json_auto_t *json = present_body(api, object);
@@ -340,7 +377,7 @@ json_t *volume_status(struct api *api, const struct core_object *object)
     struct core_object binding;
     wall_ms_t since_wall_ms = object->created_wall_ms;
     if (field_text(json, "spec.claimRef.uid")[0] != '\0') {
-        phase = has_pvc(api, json) ? "Bound" : "Released";
+        phase = is_released(api, json) ? "Released" : "Bound";
         since_wall_ms =
             object->version.hlc >> 16; /* The write that set claimRef, or a later one. */
     } else if (find_holder(api, json, &binding)) {

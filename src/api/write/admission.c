@@ -301,6 +301,11 @@ static bool has_sources(struct bytes body)
     return has;
 }
 
+static bool has_csi_volumes(struct bytes body)
+{
+    return model_json_contains(body, "\"csi\":{\"driver\":", 1);
+}
+
 /* An older agent cannot decode these pods, or would run them without the setting. A workload that
  * has the setting stays writable if such an agent joins later. */
 static bool nodes_support(struct api_request *request, const char *key, struct bytes body)
@@ -311,6 +316,7 @@ static bool nodes_support(struct api_request *request, const char *key, struct b
         const char *name;
     } settings[] = {
         {CORE_FEATURE_SOURCE_VOLUMES, has_sources, "source volumes"},
+        {CORE_FEATURE_CSI, has_csi_volumes, "CSI volumes"},
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_templates, "Swarm's templates"},
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_unsafe_sysctls, "unsafe sysctls"},
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_devices, "devices"},
@@ -383,6 +389,7 @@ bool admission_allows_usage(struct api_request *request, const char *key,
     respond_warnings(request, &issues);
     model_issues_fini(&issues);
     warn_of_priority(request, info, after);
+    ephemeral_volumes_warn(request, info, after);
     return true;
 }
 

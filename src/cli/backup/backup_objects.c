@@ -178,7 +178,8 @@ static void attach_volume_name(const struct selection *selection, struct backup_
     if (spec == NULL && model_reservation_key(pvc, object->uid, key))
         spec = json_object_get(selection->bindings, key);
     model_binding_volume_name(object->uid, own);
-    if (spec != NULL && strcmp(field_text(spec, "volume"), own) != 0)
+    if (spec != NULL &&
+        (field_true(spec, "external") || strcmp(field_text(spec, "volume"), own) != 0))
         (void)json_object_set(json_object_get(object->json, "spec"), "volumeName",
                               json_object_get(spec, "volume"));
 }

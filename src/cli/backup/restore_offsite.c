@@ -8,6 +8,7 @@
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup_entry.h"
+#include "model/object/volume_attachment.h"
 #include "offsite.h"
 #include "output/output.h"
 
@@ -22,12 +23,13 @@ static bool adapt_claim(json_t *object, const json_t *volume)
     return true;
 }
 
-/* A restored PVC has a new UID, and Shoal provisions a new PersistentVolume for it. */
+/* A restored PVC has a new UID, and Shoal provisions a new PersistentVolume for it. That of a
+ * CSI driver still has the data. */
 static bool adapt_volume(json_t *object, const json_t *volume)
 {
     (void)volume;
     (void)json_object_del(field_at(object, "spec.claimRef"), "uid");
-    return field_at(object, "spec.csi") == NULL;
+    return field_at(object, "spec.csi") == NULL || model_volume_is_external(object);
 }
 
 /* The cluster issues a new token, because the old one is bound to its account's UID. */

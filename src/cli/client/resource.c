@@ -7,7 +7,6 @@
 #include "catalog.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
-#include "model/schema/unsupported_kinds.h"
 #include "output/output.h"
 
 /* ---- Parsing operands */
@@ -30,9 +29,6 @@ int resource_find_kind(const char *typed, const struct model_kind_info **ret_kin
     *ret_kind = kind;
     if (kind != NULL)
         return 0;
-    if (model_unsupported_find_typed(typed) != NULL)
-        return error_set(error, ERROR_NOT_FOUND, "Shoal does not support %s yet",
-                         model_unsupported_find_typed(typed)->plural);
     if (hint != NULL)
         return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s': %s", typed, hint);
     if (nearest != NULL)

@@ -7,6 +7,7 @@
 #include "control_internal.h"
 #include "lifecycle/lease_stops.h"
 #include "scheduling/scheduling.h"
+#include "volumes/csi.h"
 #include "volumes/replication.h"
 
 /* Poll interval for a workload that is frozen by a quarantine. No event reports the end of the
@@ -39,6 +40,7 @@ struct control *control_new(const struct control_config *config)
     TAILQ_INIT(&control->queries);
     TAILQ_INIT(&control->leases);
     control->replication = replication_new();
+    attachments_init(&control->attachments);
     return control;
 }
 
@@ -53,6 +55,7 @@ void control_free(struct control *control)
         workload_free(control, workload);
     volumes_fini(control);
     replication_free(control->replication);
+    attachments_fini(&control->attachments);
     tasks_fini(&control->tasks);
     autoscalers_fini(&control->autoscalers);
     hooks_fini(&control->hooks);
@@ -235,6 +238,7 @@ void control_run(struct control *control, const struct control_view *view,
     }
     control->run_bytes = 0;
     replication_run(&ctx);
+    attachments_run(&ctx);
     tasks_run(&ctx);
     struct control_workload *workload = NULL;
     while ((workload = workloads_next_due(control)) != NULL &&
@@ -276,6 +280,8 @@ boot_ms_t control_deadline(const struct control *control)
         tasks_boot_ms = control->balance.due_boot_ms;
     if (replication_deadline(control->replication) < tasks_boot_ms)
         tasks_boot_ms = replication_deadline(control->replication);
+    if (control->attachments.due_boot_ms < tasks_boot_ms)
+        tasks_boot_ms = control->attachments.due_boot_ms;
     return workload == NULL || tasks_boot_ms < workload->due_boot_ms ? tasks_boot_ms
                                                                      : workload->due_boot_ms;
 }

@@ -20,6 +20,7 @@
 #include "pods/mirrors.h"
 #include "pods/run_once.h"
 #include "pods/unreachable.h"
+#include "state/attachments.h"
 #include "state/pending_index.h"
 #include "state/work_queue.h"
 #include "store/assignments.h"
@@ -261,6 +262,11 @@ struct control_pod {
     /* The NUL-terminated keys of its PVCs, if `knows_claims` is set (volumes/fencing.c). */
     struct buf claim_keys;
     bool knows_claims;
+    struct external_claim *externals; /* Owned. */
+    size_t externals_count;
+    /* The PVC for which the pod has selected this node, and the version that it changed. */
+    uint8_t selected_uid[16];
+    uint64_t selected_hlc;
     struct once_pod once;
     /* When the pod first ran under a taint that it tolerates only for a while; 0 if there is no
      * such taint. */
@@ -402,6 +408,7 @@ struct control {
     size_t queries_count;
     uint64_t queries_sent_count;
     struct replication *replication; /* Replicated volumes (volumes/replication.h). */
+    struct attachments attachments;
     struct control_leases leases;
     struct lease_stops lease_stops;
     bool has_orphaned_leases; /* Some lease may have lost its pod. */
@@ -753,6 +760,11 @@ struct bytes why_declined(const struct control_view *view, const struct control_
  * controller. */
 void object_create_owned(const struct reconcile_context *ctx, const struct store_object *owner,
                          json_t *document);
+
+/* Writes `document` as the next version of `object`, unless that has changed meanwhile or this node
+ * is on the minority's side. A `document` of NULL deletes it. Nothing reports the outcome. */
+void object_submit_if_current(const struct reconcile_context *ctx,
+                              const struct store_object *object, const json_t *document);
 
 /* ---- lifecycle/assign.c */
 /* Reserves resources and assigns the slot to a new local pod of `version`. The pod starts when it

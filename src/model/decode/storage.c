@@ -136,6 +136,24 @@ bool model_topology_decode(struct bytes canonical, struct model_pv *ret_pv)
     return end_pv(&decoder, ret_pv);
 }
 
+bool model_capacity_decode(struct bytes canonical, struct model_pv *ret_pv)
+{
+    struct model_decoder decoder;
+    json_auto_t *json = begin(canonical, &decoder);
+    json_t *topology = json_object_get(json, "nodeTopology");
+    json_t *expressions = json_object_get(topology, "matchExpressions");
+    const bool has_maximum = json_object_get(json, "maximumVolumeSize") != NULL;
+    *ret_pv = (struct model_pv){.class = model_decode_text(&decoder, json, "storageClassName")};
+    if (topology != NULL)
+        ret_pv->size_bytes =
+            model_decode_whole(&decoder, json, has_maximum ? "maximumVolumeSize" : "capacity");
+    ret_pv->where.node_selector = model_decode_pairs(&decoder, topology, "matchLabels");
+    json_auto_t *selector =
+        json_pack("{s:[{s:O}]}", "nodeSelectorTerms", "matchExpressions", expressions);
+    decode_node_selector(&decoder, selector, ret_pv);
+    return end_pv(&decoder, ret_pv);
+}
+
 static bool names_one_node(const json_t *required)
 {
     const json_t *terms = json_object_get(required, "nodeSelectorTerms");
@@ -156,6 +174,7 @@ bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv)
     const json_t *metadata = model_decode_object(&decoder, json, "metadata");
     const json_t *spec = model_decode_object(&decoder, json, "spec");
     const json_t *claim = model_decode_object(&decoder, spec, "claimRef");
+    const bool is_external = model_driver_is_external(field_text(spec, "csi.driver"));
     *ret_pv = (struct model_pv){
         .name = model_decode_text(&decoder, metadata, "name"),
         .size_bytes = model_decode_whole(&decoder, model_decode_object(&decoder, spec, "capacity"),
@@ -163,7 +182,8 @@ bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv)
         .modes = decode_modes(spec),
         .class = decode_class(&decoder, spec),
         .labels = model_decode_pairs(&decoder, metadata, "labels"),
-        .is_provisioned = json_object_get(spec, "csi") != NULL,
+        .is_provisioned = json_object_get(spec, "csi") != NULL && !is_external,
+        .is_external = is_external,
         .is_remote = model_volume_remote_type_of(spec) != NULL,
         .is_on_one_node = names_one_node(field_at(spec, "nodeAffinity.required")),
         .claim_namespace = model_decode_text(&decoder, claim, "namespace"),
@@ -194,6 +214,9 @@ bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
                    const struct model_key *key, const char *uid)
 {
     const bool named = claim->volume[0] != '\0';
+    if (disk->is_external && disk->claim_uid[0] != '\0') /* The request may have grown since. */
+        return is_reserved_for(disk, key, uid) && strcmp(disk->claim_uid, uid) == 0 &&
+               (!named || strcmp(claim->volume, disk->name) == 0);
     /* As in Kubernetes, a volume that names its PVC is exempt from the class and the selector. A
      * PVC may also name a volume without a class, even if it was given the default class. */
     const bool is_wanted =
@@ -218,7 +241,7 @@ bool model_reservation_holds(struct bytes volume, struct bytes claim, const char
     /* What the PVC asks for only chooses a volume. As in Kubernetes, it may stop matching later. */
     const struct model_claim any = {.class = pvc.class, .volume = pvc.volume};
     const bool holds =
-        is_valid && (strcmp(disk.name, own) == 0 ||
+        is_valid && ((strcmp(disk.name, own) == 0 && !disk.is_external) ||
                      model_pv_fits(&disk, &any, &key, model_uid_format(claim_uid, uid)));
     model_claim_fini(&pvc);
     model_pv_fini(&disk);
@@ -227,6 +250,7 @@ bool model_reservation_holds(struct bytes volume, struct bytes claim, const char
 
 bool model_pv_is_shared(const struct model_pv *disk, model_access_modes_t claim_modes)
 {
-    return disk->is_remote || (!disk->is_provisioned && !disk->is_on_one_node &&
-                               (claim_modes & (MODEL_ACCESS_MANY | MODEL_ACCESS_READ_MANY)) != 0);
+    return disk->is_remote || disk->is_external ||
+           (!disk->is_provisioned && !disk->is_on_one_node &&
+            (claim_modes & (MODEL_ACCESS_MANY | MODEL_ACCESS_READ_MANY)) != 0);
 }

@@ -256,3 +256,10 @@ void model_check_immutable(struct model_checker *checker, const json_t *before, 
                                "the %s is immutable; create a new one with another name", kind);
     }
 }
+
+void model_cell_attributes_class(const json_t *object, struct model_cell *cell)
+{
+    buf_append_text(&cell->text, field_text(object, "spec.volumeAttributesClassName"));
+    if (cell->text.size_bytes == 0)
+        model_cell_unset(object, cell);
+}

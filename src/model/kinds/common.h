@@ -34,6 +34,11 @@
     {.name = "protocol", .type = MODEL_TYPE_STRING, .values = model_protocol_names, \
      .default_value = "TCP"}
 
+/* The name of a CSI driver. */
+#define MODEL_FIELD_DRIVER(name_) \
+    {.name = (name_), .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, \
+     .required = true, .bytes_max = 63}
+
 /* Fields of a workload's spec. */
 #define MODEL_FIELD_REPLICAS \
     {.name = "replicas", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_REPLICAS_MAX, \
@@ -101,7 +106,9 @@ void model_cell_ready(const json_t *object, struct model_cell *cell);
 void model_cell_containers(const json_t *object, struct model_cell *cell);
 void model_cell_images(const json_t *object, struct model_cell *cell);
 void model_cell_selector(const json_t *object, struct model_cell *cell);
-/* Fills the column of a field that Shoal never sets. */
+/* Shows the volumeAttributesClassName of a PVC or a PersistentVolume. */
+void model_cell_attributes_class(const json_t *object, struct model_cell *cell);
+/* Fills the column of a field that is not set. */
 void model_cell_unset(const json_t *object, struct model_cell *cell);
 /* Appends pairs as "a=1,b=2". */
 void model_cell_pairs(json_t *pairs, struct model_cell *cell);

@@ -8,7 +8,6 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/utf8.h"
-#include "model/schema/unsupported_kinds.h"
 #include "model/validation/name.h"
 #include "model/validation/suggest.h"
 #include "validation/formats.h"
@@ -156,7 +155,6 @@ bool model_group_is_custom(const char *group)
 {
     static const char *const others[] = {"authentication.k8s.io", "authorization.k8s.io",
                                          "metrics.k8s.io", NULL};
-    const struct model_unsupported *absent = NULL;
     if (strchr(group, '.') == NULL || string_in_list(group, others))
         return false;
     for (size_t i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
@@ -165,9 +163,6 @@ bool model_group_is_custom(const char *group)
             (legacy != NULL && legacy->group != NULL && strcmp(legacy->group, group) == 0))
             return false;
     }
-    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
-        if (strcmp(absent->group, group) == 0)
-            return false;
     return true;
 }
 

@@ -1,14 +1,26 @@
 #include "model/object/storage_class.h"
 
+#include <string.h>
+
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/volume.h"
 
 #define ANNOTATION_DEFAULT_CLASS_BETA "storageclass.beta.kubernetes.io/is-default-class"
 
+bool model_provisioner_is_external(const char *provisioner)
+{
+    return strchr(provisioner, '.') != NULL && strchr(provisioner, '/') == NULL &&
+           model_driver_is_external(provisioner);
+}
+
 struct model_class model_class_decode(struct bytes class)
 {
+    char provisioner[MODEL_DRIVER_CHARS_MAX + 1];
+    (void)slice_text(slice_member(class, "provisioner"), provisioner, sizeof(provisioner));
     return (struct model_class){
+        .is_external = model_provisioner_is_external(provisioner),
         .is_immediate = !bytes_equal_string(slice_member(class, "volumeBindingMode"),
                                             "\"WaitForFirstConsumer\""),
         .provisions = !bytes_equal_string(slice_member(class, "provisioner"),

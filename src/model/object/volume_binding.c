@@ -4,12 +4,18 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+
+bool model_driver_is_external(const char *driver)
+{
+    return driver[0] != '\0' && strcmp(driver, MODEL_VOLUME_DRIVER) != 0;
+}
 
 bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
                        char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
@@ -40,6 +46,12 @@ bool model_binding_read_volume(struct bytes canonical,
 {
     return slice_text(slice_member(slice_from_member(canonical, "spec"), "volume"), ret_name,
                       MODEL_NAME_CHARS_MAX + 1);
+}
+
+bool model_binding_is_external(struct bytes canonical)
+{
+    return bytes_equal_string(slice_member(slice_from_member(canonical, "spec"), "external"),
+                              "true");
 }
 
 void model_binding_volume_name(const uint8_t claim_uid[static 16],
@@ -101,6 +113,8 @@ json_t *model_binding_encode(const struct model_binding *binding)
         (void)json_object_set_new(json, "leased", json_true());
     if (binding->anywhere)
         (void)json_object_set_new(json, "anywhere", json_true());
+    if (binding->is_external)
+        (void)json_object_set_new(json, "external", json_true());
     return model_json_require(json);
 }
 
@@ -125,6 +139,7 @@ bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
     ret_binding->adopted_epoch = (uint32_t)field_number(spec, "adopted", 0);
     ret_binding->restored_epoch = (uint32_t)field_number(spec, "restored", 0);
     ret_binding->promoting = field_true(spec, "promoting");
+    ret_binding->is_external = field_true(spec, "external");
     ret_binding->leased = field_true(spec, "leased");
     if (!parse_node(field_text(spec, "movedFrom"), &ret_binding->moved_from) ||
         !parse_node(field_text(spec, "movedDigest"), &ret_binding->moved_digest))
@@ -185,7 +200,9 @@ bool model_pv_set_node(json_t *volume, const char *node_name)
     json_t *expressions = field_at(json_array_get(terms, 0), "matchExpressions");
     json_t *values = field_at(json_array_get(expressions, 0), "values");
     const char *now = json_string_value(json_array_get(values, 0));
-    return now != NULL && field_at(volume, "spec.csi") != NULL && strcmp(now, node_name) != 0 &&
+    return now != NULL && field_at(volume, "spec.csi") != NULL &&
+           !model_driver_is_external(field_text(volume, "spec.csi.driver")) &&
+           strcmp(now, node_name) != 0 &&
            json_array_set_new(values, 0, json_string(node_name)) == 0;
 }
 

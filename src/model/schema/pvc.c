@@ -177,9 +177,7 @@ static const struct model_schema_field claim_spec[] = {
     {.name = "volumeMode", MODEL_ONE_OF(model_volume_modes), .default_value = "Filesystem"},
     {.name = "dataSource", MODEL_OBJECT(schema_source)},
     {.name = "dataSourceRef", MODEL_OBJECT(schema_source_ref)},
-    {.name = "volumeAttributesClassName",
-     .type = MODEL_TYPE_STRING,
-     MODEL_IGNORE("local disks have no volume attributes")},
+    {.name = "volumeAttributesClassName", .type = MODEL_TYPE_STRING},
 };
 
 const struct model_schema_object model_schema_claim_spec = {"PersistentVolumeClaimSpec", claim_spec,

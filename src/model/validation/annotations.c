@@ -19,6 +19,7 @@
 #include "model/object/canary.h"
 #include "model/object/revision.h"
 #include "model/object/volume.h"
+#include "model/object/volume_attachment.h"
 #include "model/object/volume_group.h"
 #include "model/object/volume_policy.h"
 #include "model/pipeline/grid.h"
@@ -311,6 +312,8 @@ static const struct known table[] = {
     {.name = PREFIX "compose-result"},
     {PREFIX "compose-used-by", NUMBER},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
+    {.name = MODEL_ANNOTATION_ATTACHED_NODE},
+    {.name = MODEL_ANNOTATION_RELEASED},
     /* `model_check_volume_policy` checks the values of these. */
     {MODEL_VOLUME_REPLICAS, .is_for_claims = true},
     {MODEL_VOLUME_REPLICATION_INTERVAL, .is_for_claims = true},

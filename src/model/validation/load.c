@@ -40,9 +40,6 @@ static void report_kind(struct model_checker *checker, const char *kind,
     if (instead != NULL)
         model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED, "%s is not supported: %s",
                            kind, instead);
-    else if (model_unsupported_find(kind) != NULL)
-        model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
-                           "%s is not supported; supported kinds are %s", kind, buf_text(&served));
     else if (nearest.best != NULL)
         model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
                            "unknown kind '%.*s'; did you mean %s?", MODEL_SHOWN_CHARS_MAX, kind,

@@ -32,6 +32,9 @@ static const struct model_schema_field status_fields[] = {
      .items_max = CONDITIONS_MAX,
      .merge_key = "type"},
     {.name = "capacity", .type = MODEL_TYPE_QUANTITY, .shape = MODEL_SHAPE_MAP},
+    {.name = "allocatedResources", .type = MODEL_TYPE_QUANTITY, .shape = MODEL_SHAPE_MAP},
+    {.name = "allocatedResourceStatuses", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
+    {.name = "attachmentMetadata", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
     {.name = "disruptedPods", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
     {.name = "loadBalancer", .type = MODEL_TYPE_OBJECT, .object = &schema_balancer},
 };

@@ -1,4 +1,4 @@
-/* Inline CSI volumes. The only driver is that of source volumes (model/pod/source_volume.h). */
+/* Inline CSI volumes. Shoal is itself the driver of source volumes (model/pod/source_volume.h). */
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "base/memory_auto.h"
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
-#include "model/encoding/json_field.h"
+#include "kinds/common.h"
 #include "model/pod/source_volume.h"
 #include "source.h"
 #include "validation/checker.h"
@@ -90,13 +90,24 @@ static void check_attributes(struct model_checker *checker, json_t *attributes,
     }
 }
 
+bool model_csi_is_source(const json_t *source)
+{
+    return strcmp(field_text(source, "driver"), MODEL_SOURCE_DRIVER) == 0;
+}
+
+bool model_csi_is_external(const json_t *source)
+{
+    return !model_csi_is_source(source);
+}
+
 static void check_csi(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    if (strcmp(field_text(object, "driver"), MODEL_SOURCE_DRIVER) != 0)
-        model_check_report(checker, MODEL_PATH_KEY(path, "driver"), MODEL_REASON_NOT_SUPPORTED,
-                           "not supported: the only CSI driver is " MODEL_SOURCE_DRIVER
-                           ", and nfs is the only network storage");
-    else if (json_is_false(json_object_get(object, "readOnly")))
+    if (model_csi_is_external(object))
+        return;
+    if (json_object_get(object, "fsType") != NULL)
+        model_check_warn(checker, MODEL_PATH_KEY(path, "fsType"),
+                         "ignored: the volume is a directory");
+    if (json_is_false(json_object_get(object, "readOnly")))
         model_check_report(checker, MODEL_PATH_KEY(path, "readOnly"), MODEL_REASON_NOT_SUPPORTED,
                            "not supported: a source volume is always read-only");
     else
@@ -105,9 +116,9 @@ static void check_csi(struct model_checker *checker, json_t *object, const struc
 }
 
 static const struct model_schema_field csi[] = {
-    {.name = "driver", .type = MODEL_TYPE_STRING, .required = true},
+    MODEL_FIELD_DRIVER("driver"),
     {.name = "readOnly", .type = MODEL_TYPE_BOOL, .keep_zero = true},
-    {.name = "fsType", .type = MODEL_TYPE_STRING, MODEL_IGNORE("the volume is a directory")},
+    {.name = "fsType", .type = MODEL_TYPE_STRING},
     {.name = "volumeAttributes",
      .type = MODEL_TYPE_STRING,
      .shape = MODEL_SHAPE_MAP,
@@ -120,18 +131,29 @@ const struct model_schema_object model_schema_csi = {"CSIVolumeSource", csi, MOD
 
 /* ---- Decoding */
 
+static const char *dump_to_arena(struct model_decoder *decoder, const json_t *json)
+{
+    size_t size_bytes = 0;
+    MEM_AUTO char *text = model_json_dump(json, &size_bytes);
+    return memcpy(MODEL_ARENA_ARRAY(&decoder->arena, char, size_bytes + 1), text, size_bytes + 1);
+}
+
 void model_decode_csi(struct model_decoder *decoder, const json_t *source,
                       struct model_volume *volume)
 {
-    size_t size_bytes = 0;
+    volume->csi = source != NULL ? dump_to_arena(decoder, source) : "{}";
+    volume->read_only = model_decode_boolean(decoder, source, "readOnly", false);
+}
+
+void model_decode_source(struct model_decoder *decoder, const json_t *source,
+                         struct model_volume *volume)
+{
     json_t *secret = field_at(source, "nodePublishSecretRef.name");
     json_auto_t *description = model_json_require(json_object());
     (void)json_object_update(description, model_decode_object(decoder, source, "volumeAttributes"));
     if (secret != NULL)
         model_json_put(description, "secret", json_incref(secret));
-    MEM_AUTO char *text = model_json_dump(description, &size_bytes);
-    volume->source =
-        memcpy(MODEL_ARENA_ARRAY(&decoder->arena, char, size_bytes + 1), text, size_bytes + 1);
+    volume->source = dump_to_arena(decoder, description);
     volume->read_only = true;
 }
 

@@ -22,7 +22,9 @@ const struct model_volume_type *model_volume_type_find(const char *name)
 static const struct model_volume_type *next_type(const json_t *object,
                                                  const struct model_volume_type *type)
 {
-    while (type->name != NULL && json_object_get(object, type->name) == NULL)
+    while (type->name != NULL &&
+           (json_object_get(object, type->name) == NULL ||
+            (type->selects != NULL && !type->selects(json_object_get(object, type->name)))))
         type++;
     return type->name != NULL ? type : NULL;
 }
@@ -61,7 +63,8 @@ struct model_volume model_decode_volume(struct model_decoder *decoder, const jso
                                   .server = "",
                                   .path = "",
                                   .image = "",
-                                  .source = ""};
+                                  .source = "",
+                                  .csi = ""};
     if (volume.type == NULL) {
         model_decode_fail(decoder, "volumes");
         return volume;

@@ -19,6 +19,10 @@ struct model_volume model_decode_volume(struct model_decoder *decoder, const jso
 
 /* Defined in csi.c. */
 extern const struct model_schema_object model_schema_csi;
+bool model_csi_is_source(const json_t *source);
+bool model_csi_is_external(const json_t *source);
+void model_decode_source(struct model_decoder *decoder, const json_t *source,
+                         struct model_volume *volume);
 void model_decode_csi(struct model_decoder *decoder, const json_t *source,
                       struct model_volume *volume);
 

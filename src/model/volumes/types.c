@@ -228,7 +228,8 @@ const struct model_volume_type model_volume_types[] = {
     {"nfs", MODEL_VOLUME_REMOTE, .decode = decode_nfs, .is_reproducible = true, .title = "NFS",
      .option_problem = model_nfs_option_problem},
     {"image", MODEL_VOLUME_IMAGE, .decode = decode_image, .is_reproducible = true},
-    {"csi", MODEL_VOLUME_SOURCE, .decode = model_decode_csi, .is_reproducible = true},
+    {"csi", MODEL_VOLUME_SOURCE, model_csi_is_source, model_decode_source, .is_reproducible = true},
+    {"csi", MODEL_VOLUME_CSI, model_csi_is_external, .decode = model_decode_csi},
     {.name = NULL},
 };
 
@@ -237,7 +238,7 @@ const struct model_volume_type model_volume_types[] = {
     {                                                                                              \
         .name = (name_), .support = MODEL_REJECTED, .reason = (reason_)                            \
     }
-#define NO_NETWORK_STORAGE "nfs is the only network storage"
+#define NO_NETWORK_STORAGE "in-tree network storage is limited to nfs; use the storage's CSI driver"
 
 /* A source that may be an empty object. */
 #define SOURCE_OR_EMPTY(name_, object_)                                                            \

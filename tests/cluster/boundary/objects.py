@@ -87,6 +87,7 @@ NEEDS = {
     "PodAffinityTerm": lambda i: {"labelSelector": SELECTOR, "topologyKey": "kubernetes.io/hostname"},
     "TopologySpreadConstraint": lambda i: {"labelSelector": SELECTOR, "topologyKey": "kubernetes.io/hostname"},
     "PersistentVolumeClaimSpec": lambda i: CLAIM,
+    "TokenRequest": lambda i: {"audience": f"x{i}"},
     "TypedLocalObjectReference": lambda i: {"kind": "PersistentVolumeClaim"},
     "TypedObjectReference": lambda i: {"kind": "PersistentVolumeClaim"},
     "PodFailurePolicyRule": lambda i: {"onExitCodes": {"operator": "NotIn", "values": [1]}},
@@ -155,7 +156,7 @@ STRINGS = {
 }
 # type: fields of which only one may be set
 CHOICES = {
-    "Volume": "emptyDir hostPath configMap secret downwardAPI projected ephemeral persistentVolumeClaim nfs image",
+    "Volume": "emptyDir hostPath configMap secret downwardAPI projected ephemeral persistentVolumeClaim nfs image csi",
     "EnvFromSource": "configMapRef secretRef",
     "EnvVarSource": "fieldRef resourceFieldRef configMapKeyRef secretKeyRef",
     "DownwardAPIVolumeFile": "fieldRef resourceFieldRef",
@@ -167,7 +168,7 @@ CHOICES = {
     "NetworkPolicyPeer": "podSelector ipBlock",
     "ACMEDNS01": "httpreq rfc2136",
     "ServiceBackendPort": "number name",
-    "PersistentVolumeSpec": "hostPath local nfs",
+    "PersistentVolumeSpec": "hostPath local nfs csi",
 }
 # No controller or other node acts on these kinds, and they have lower size limits than their schemas state.
 UNREPLICATED = {"Event", "Lease"}

@@ -50,6 +50,21 @@ persistentvolumes:
     source: {spec: {nfs: {path: /b}}}
   mutate: [full]
   variants:
+    csi:
+      spec:
+        nfs: null
+        volumeAttributesClassName: a
+        csi:
+          driver: a.example.com
+          volumeHandle: a
+          readOnly: true
+          fsType: ext4
+          volumeAttributes: {a: b}
+          controllerPublishSecretRef: {name: a, namespace: b}
+          nodeStageSecretRef: {name: a, namespace: b}
+          nodePublishSecretRef: {name: a, namespace: b}
+          controllerExpandSecretRef: {name: a, namespace: b}
+          nodeExpandSecretRef: {name: a, namespace: b}
     host-path: {spec: {nfs: null, hostPath: {path: /tmp/a}}}
     full:
       spec:
@@ -65,4 +80,62 @@ storageclasses.v1.storage.k8s.io:
     reclaim-policy: {reclaimPolicy: Retain}
   mutate: [full]
   variants:
+    csi: {provisioner: a.example.com, parameters: {a: b}, mountOptions: [noatime]}
     full: {provisioner: example.com/a, reclaimPolicy: Retain, volumeBindingMode: WaitForFirstConsumer, parameters: {a: b}}
+
+csidrivers.v1.storage.k8s.io:
+  object: {spec: {podInfoOnMount: true}}
+  change: {spec: {storageCapacity: true}}
+  updates:
+    attach-required: {spec: {attachRequired: false}}
+    modes: {spec: {volumeLifecycleModes: [Ephemeral]}}
+  mutate: [full]
+  variants:
+    same-audience: {spec: {tokenRequests: [{audience: a}, {audience: a}]}}
+    full:
+      spec:
+        attachRequired: false
+        volumeLifecycleModes: [Ephemeral]
+        fsGroupPolicy: File
+        tokenRequests: [{audience: a, expirationSeconds: 600}]
+        requiresRepublish: true
+        seLinuxMount: true
+
+csinodes.v1.storage.k8s.io:
+  object: {spec: {drivers: [{name: a.example.com, nodeID: a, topologyKeys: [a]}]}}
+  change: {metadata: {annotations: {a: b}}}
+  variants:
+    no-id: {spec: {drivers: [{name: a.example.com}]}}
+    full: {spec: {drivers: [{name: a.example.com, nodeID: a, topologyKeys: [example.com/a], allocatable: {count: 0}}]}}
+
+csistoragecapacities.v1.storage.k8s.io:
+  object: {storageClassName: a, capacity: 1Gi}
+  change: {capacity: 2Gi}
+  updates:
+    class: {storageClassName: b}
+    topology: {nodeTopology: {matchLabels: {a: b}}}
+  mutate: [full]
+  variants:
+    everywhere: {nodeTopology: {}}
+    full: {storageClassName: a, nodeTopology: {matchLabels: {a: b}}, maximumVolumeSize: 1Mi}
+
+volumeattachments.v1.storage.k8s.io:
+  object: {spec: {attacher: a.example.com, nodeName: a, source: {persistentVolumeName: a}}}
+  change: {metadata: {annotations: {a: b}}}
+  status: {attached: true, attachmentMetadata: {a: b}}
+  updates:
+    node: {spec: {nodeName: b}}
+  variants:
+    no-source: {spec: {source: null}}
+    no-node: {spec: {nodeName: null}}
+    no-attacher: {spec: {attacher: null}}
+
+volumeattributesclasses.v1.storage.k8s.io:
+  object: {driverName: a.example.com, parameters: {a: b}}
+  change: {metadata: {annotations: {a: b}}}
+  updates:
+    driver: {driverName: b.example.com}
+    parameters: {parameters: {a: c}}
+  variants:
+    no-parameters: {parameters: null}
+    no-driver: {driverName: null}

@@ -14,6 +14,7 @@
 #include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "model/object/replication.h"
+#include "model/object/storage_class.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
 
@@ -64,6 +65,48 @@ static void note_topology(const struct store_object *object, struct volume_const
     else
         forbid(place, "the pod has more than %d volumes with a node affinity",
                VOLUME_TOPOLOGIES_MAX);
+}
+
+/* Restricts the pod to the nodes with the driver of a PersistentVolume or a StorageClass, if it has
+ * one. The class must have room for `size_bytes`, unless that is 0. */
+static void note_driver(const struct store_object *object, uint64_t size_bytes,
+                        struct volume_constraints *place)
+{
+    struct driver_need need = {.class = size_bytes > 0 ? object : NULL, .size_bytes = size_bytes};
+    if (!driver_of(object, need.driver))
+        return;
+    for (size_t i = 0; i < place->drivers_count; i++) {
+        struct driver_need *known = &place->drivers[i];
+        if (known->class != need.class || strcmp(known->driver, need.driver) != 0)
+            continue;
+        if (size_bytes > known->size_bytes)
+            known->size_bytes = size_bytes;
+        return;
+    }
+    if (place->drivers_count < VOLUME_DRIVERS_MAX)
+        place->drivers[place->drivers_count++] = need;
+    else
+        forbid(place, "the pod uses more than %d CSI drivers and classes", VOLUME_DRIVERS_MAX);
+}
+
+static void note_volume(const struct store_object *pv, struct volume_constraints *place)
+{
+    note_topology(pv, place);
+    note_driver(pv, 0, place);
+}
+
+/* Adds the constraints of a PVC that a CSI driver has yet to provision. */
+static void note_external(const struct control_view *view, const struct store_object *pvc,
+                          uint64_t size_bytes, struct volume_constraints *place)
+{
+    const struct store_object *class = control_class_of(view->store, pvc);
+    char driver[MODEL_DRIVER_CHARS_MAX + 1];
+    if (driver_of(class, driver) && model_class_decode(class->body).is_immediate)
+        forbid(place, "claim \"%.60s\" waits for CSI driver %s to provision its volume",
+               strrchr(pvc->key, '/') + 1, driver);
+    note_topology(class, place);
+    /* Once a node is selected, the capacity may have dropped because of this very volume. */
+    note_driver(class, siblings_selected_node(view, pvc) == NULL ? size_bytes : 0, place);
 }
 
 static void note_binding(struct volume_constraints *place, const struct store_object *object,
@@ -129,9 +172,12 @@ static void note_free(const struct control_view *view, const struct store_object
                name);
     else if (choice.kind == PV_NONE)
         forbid(place, "no PersistentVolume matches claim \"%.100s\"", name);
+    else if (choice.kind == PV_EXTERNAL)
+        note_external(view, pvc, choice.size_bytes, place);
+    else if (choice.kind == PV_FOUND)
+        note_volume(choice.object, place);
     else
-        note_topology(choice.kind == PV_FOUND ? choice.object : control_class_of(view->store, pvc),
-                      place);
+        note_topology(control_class_of(view->store, pvc), place);
     if (choice.kind == PV_NEW && choice.size_bytes > place->size_bytes)
         place->size_bytes = choice.size_bytes;
 }
@@ -196,7 +242,8 @@ static void note_unplaced(const struct control_view *view, const struct model_wo
         const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
         struct model_binding binding;
         struct siblings siblings;
-        if (pvc == NULL || volumes_binding(view, pvc, &binding) || note_selected(view, pvc, place))
+        if (pvc == NULL || volumes_binding(view, pvc, &binding) ||
+            driver_volume_of(view->store, pvc) != NULL || note_selected(view, pvc, place))
             continue;
         siblings_find(view, pvc, &siblings);
         place->read_bytes += siblings.read_bytes;
@@ -209,7 +256,7 @@ static void note_unplaced(const struct control_view *view, const struct model_wo
 void volume_constraints(const struct control_view *view, const struct model_workload *spec,
                         uint32_t ordinal, struct volume_constraints *ret_place)
 {
-    *ret_place = (struct volume_constraints){.node = 0};
+    *ret_place = (struct volume_constraints){.store = view->store};
     for (size_t i = 0; i < spec->claims_count && !ret_place->nowhere; i++) {
         struct model_binding binding;
         struct model_key key = {.name = ""};
@@ -230,7 +277,7 @@ void volume_constraints(const struct control_view *view, const struct model_work
                  !duplicates_find_bound(view->store, pvc, &binding))
             note_free(view, pvc, key.name, ret_place);
         else if (binding.anywhere)
-            note_topology(pv_find(view->store, binding.volume), ret_place);
+            note_volume(pv_find(view->store, binding.volume), ret_place);
         else
             note_binding(ret_place, pvc, &binding);
     }
@@ -253,6 +300,9 @@ bool volumes_allow(const struct volume_constraints *place, const struct wire_mem
                        model_key_kind(key)->name, strrchr(key, '/') + 1);
         return false;
     }
+    for (size_t i = 0; i < place->drivers_count; i++)
+        if (!driver_allows(place->store, &place->drivers[i], member, reason))
+            return false;
     if (disk_bytes == 0 || place->size_bytes <= disk_bytes)
         return true;
     char requested[MODEL_QUANTITY_TEXT_BYTES_MAX], has[MODEL_QUANTITY_TEXT_BYTES_MAX];

@@ -3,6 +3,7 @@
 #define SHOAL_CONTROLLERS_CLAIMS_CONSTRAINTS_H
 
 #include "base/buf.h"
+#include "claims/drivers.h"
 #include "controllers/control.h"
 #include "model/decode/workload.h"
 #include "model/object/volume.h"
@@ -21,6 +22,7 @@ bool volumes_binding(const struct control_view *view, const struct store_object 
                      struct model_binding *ret_binding);
 
 #define VOLUME_TOPOLOGIES_MAX 32
+#define VOLUME_DRIVERS_MAX    8
 
 /* The placement constraints that follow from one pod's PVCs. */
 struct volume_constraints {
@@ -37,6 +39,10 @@ struct volume_constraints {
     /* The PersistentVolumes and StorageClasses that allow only some nodes. */
     const struct store_object *topologies[VOLUME_TOPOLOGIES_MAX];
     size_t topologies_count;
+    /* The CSI drivers that the node must have, and the store that has their objects. */
+    struct driver_need drivers[VOLUME_DRIVERS_MAX];
+    size_t drivers_count;
+    const struct store *store;
     size_t read_bytes; /* Size of the objects that were decoded. */
     /* Explains the constraint, if `nowhere` or `node` is set. */
     char reason[PLACE_REASON_BYTES];

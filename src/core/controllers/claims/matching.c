@@ -3,8 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "controllers/storage_classes.h"
 #include "model/object/owner.h"
 #include "model/object/reservation.h"
+#include "model/object/storage_class.h"
 #include "model/object/volume.h"
 #include "placement/eligibility.h"
 
@@ -18,6 +20,7 @@ struct search {
     uint64_t best_bytes;
     const char *best_key; /* Points into the store. */
     bool best_names_pvc;
+    bool is_external;   /* The class belongs to a CSI driver. */
     bool class_has_pvs; /* The class has user-defined PersistentVolumes. */
     const char *volume; /* The volume whose binding `note_holder` searches for. */
     bool is_held;
@@ -121,7 +124,7 @@ static bool is_somewhere(const struct control_view *view, const struct model_pv 
  * the PVC must name the volume or the volume must name the PVC. */
 static bool is_handed_on(const struct search *search, const struct model_pv *pv)
 {
-    return strcmp(pv->name, search->own_volume) != 0 &&
+    return (pv->is_external || strcmp(pv->name, search->own_volume) != 0) &&
            (search->pvc.volume[0] != '\0' || pv->claim_name[0] != '\0');
 }
 
@@ -138,9 +141,11 @@ static bool note_pv(void *context, const struct store_object *object)
     const bool is_better = names_pvc != search->best_names_pvc
                                ? names_pvc
                                : search->best_key == NULL || pv.size_bytes < search->best_bytes;
+    const bool is_own = pv.is_external && strcmp(pv.claim_uid, search->uid) == 0;
     if ((same_class || is_handed_on(search, &pv)) && is_better &&
+        (is_own || search->pvc.source[0] == '\0') &&
         model_pv_fits(&pv, &search->pvc, &search->key, search->uid) &&
-        is_somewhere(search->view, &pv) && !is_held(search, pv.name)) {
+        (is_own || is_somewhere(search->view, &pv)) && !is_held(search, pv.name)) {
         search->best_bytes = pv.size_bytes;
         search->best_key = object->key;
         search->best_names_pvc = names_pvc;
@@ -161,6 +166,8 @@ static void choose_free(struct search *search, struct pv_choice *choice)
         choice->kind = PV_FOUND;
         choice->object = store_object(search->view->store, search->best_key);
         choice->is_named = search->best_names_pvc || claim->volume[0] != '\0';
+    } else if (search->is_external && claim->volume[0] == '\0') {
+        choice->kind = PV_EXTERNAL;
     } else if (!search->class_has_pvs && !claim->class_is_empty && !claim->selects &&
                claim->volume[0] == '\0') {
         choice->kind = PV_NEW;
@@ -176,17 +183,22 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
     if (!model_key_parse(pvc->key, &search.key) || !model_claim_decode(pvc->body, &search.pvc))
         return;
     const struct store_object *reservation = pv_binding_or_reservation(view->store, pvc);
+    const struct store_object *class = control_class_of(view->store, pvc);
+    const bool reserves_external =
+        reservation != NULL && model_binding_is_external(reservation->body);
+    search.is_external =
+        reserves_external || (class != NULL && model_class_decode(class->body).is_external);
     (void)model_uid_format(pvc->uid, search.uid);
     model_binding_volume_name(pvc->uid, search.own_volume);
     ret_choice->size_bytes = search.pvc.size_bytes;
     if (search.pvc.adopts) {
         ret_choice->adopts = true;
-    } else if (search.pvc.source[0] != '\0') {
+    } else if (search.pvc.source[0] != '\0' && !search.is_external) {
         ret_choice->kind = PV_COPY;
         (void)snprintf(ret_choice->source, sizeof(ret_choice->source), "%s", search.pvc.source);
     } else if (reservation == NULL || !model_binding_read_volume(reservation->body, reserved)) {
         choose_free(&search, ret_choice);
-    } else if (strcmp(reserved, search.own_volume) == 0) {
+    } else if (strcmp(reserved, search.own_volume) == 0 && !reserves_external) {
         ret_choice->kind = PV_NEW;
     } else if (!pv_reservation_has_lapsed(view->store, pvc)) {
         ret_choice->object = pv_find(view->store, reserved);
@@ -210,9 +222,10 @@ bool pv_is_shared(const struct control_view *view, const struct store_object *pv
     struct model_pv decoded;
     /* Version 0.2.0 checks the node affinity of only one of a pod's shared volumes, so it could
      * mount a directory on a node that has other files there. */
-    bool is_shared = model_pv_decode(pv->body, &decoded) &&
-                     model_pv_is_shared(&decoded, model_claim_modes(pvc->body)) &&
-                     (decoded.is_remote || view->all_know_classes(view->context));
+    bool is_shared =
+        model_pv_decode(pv->body, &decoded) &&
+        model_pv_is_shared(&decoded, model_claim_modes(pvc->body)) &&
+        (decoded.is_remote || decoded.is_external || view->all_know_classes(view->context));
     model_pv_fini(&decoded);
     return is_shared;
 }

@@ -7,10 +7,11 @@
 #include "store/objects.h"
 
 enum pv_choice_kind {
-    PV_NEW,   /* Provision a new volume of `size_bytes`. */
-    PV_FOUND, /* Use the existing volume `object`. */
-    PV_COPY,  /* Wait for the copy of the PVC `source`. */
-    PV_NONE,  /* Wait for a matching volume. */
+    PV_NEW,      /* Provision a new volume of `size_bytes`. */
+    PV_FOUND,    /* Use the existing volume `object`. */
+    PV_COPY,     /* Wait for the copy of the PVC `source`. */
+    PV_EXTERNAL, /* Have the CSI driver of its class provision a volume of `size_bytes`. */
+    PV_NONE,     /* Wait for a matching volume. */
 };
 struct pv_choice {
     size_t read_bytes; /* Size of the objects that were decoded for this choice. */

@@ -3,7 +3,9 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/memory_auto.h"
 #include "candidates/candidates.h"
+#include "claims/external.h"
 #include "control_internal.h"
 #include "lifecycle/phase.h"
 #include "store/limits.h"
@@ -70,7 +72,7 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
     return true;
 }
 
-/* Returns false if the data of the pod's PVCs is on another node. */
+/* Returns false if the data of the pod's PVCs is on another node, or they are too many. */
 static bool has_volumes(const struct reconcile_context *ctx, const struct model_workload *spec,
                         uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
 {
@@ -80,7 +82,11 @@ static bool has_volumes(const struct reconcile_context *ctx, const struct model_
         return true;
     volume_constraints(ctx->view, spec, ordinal, &place);
     ctx->control->run_bytes += place.read_bytes;
-    return volumes_allow(&place, self->record, ret_reason);
+    size_t count = 0;
+    MEM_AUTO struct external_claim *claims =
+        place.drivers_count > 0 ? externals_list(ctx->view, spec, ordinal, &count) : NULL;
+    return volumes_allow(&place, self->record, ret_reason) &&
+           externals_fit(ctx, claims, count, ret_reason);
 }
 
 /* Returns false if webhooks have made the pod unsuitable for this node. */

@@ -160,6 +160,7 @@ void control_on_lease_response(struct control *control,
     struct control_lease *lease = find_by_ticket(control, response->ticket);
     if (lease == NULL) {
         fencing_note_extension(control, response, now_boot_ms);
+        attachments_note_extension(control, response, now_boot_ms);
         return;
     }
     lease->ticket = 0;

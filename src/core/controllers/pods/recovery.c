@@ -8,6 +8,7 @@
 #include "lifecycle/lease_stops.h"
 #include "lifecycle/phase.h"
 #include "pods/crashes.h"
+#include "volumes/csi.h"
 #include "volumes/replication.h"
 
 /* Builds a minimal spec from an assignment's requests, for the allocator, when the pod's version is
@@ -97,6 +98,8 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
         pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
         if (version.spec != NULL)
             fencing_note_claims(pod, version.spec);
+        if (version.spec != NULL && is_running)
+            external_claims_adopt(ctx, pod, version.spec);
     }
     version_fini(&version);
     return pod;

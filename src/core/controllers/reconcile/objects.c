@@ -3,6 +3,7 @@
 
 #include "claims/matching.h"
 #include "control_internal.h"
+#include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
@@ -43,7 +44,9 @@ static const struct object_controller *const controllers[] = {&object_controller
                                                               &object_controller_namespaces,
                                                               &object_controller_custom_objects,
                                                               &object_controller_pvc_protection,
-                                                              &object_controller_reservations};
+                                                              &object_controller_reservations,
+                                                              &object_controller_external_volumes,
+                                                              &object_controller_attachments};
 
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
@@ -159,6 +162,27 @@ static bool mark_unbound(void *context, const struct store_object *pvc)
     return true;
 }
 
+struct volume_marking {
+    const struct marking *marking;
+    const char *claim_name;
+};
+
+static bool mark_volume(void *context, const struct store_object *pv)
+{
+    const struct volume_marking *search = context;
+    if (model_json_contains(pv->body, search->claim_name, 0))
+        mark(search->marking, pv);
+    return true;
+}
+
+/* Queues the PersistentVolumes that may name a deleted PVC. */
+static void mark_volumes_of(const struct marking *marking, const char *claim_key)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    store_each_object(marking->store, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
+                      mark_volume, &(struct volume_marking){marking, strrchr(claim_key, '/') + 1});
+}
+
 static void mark_owners(const struct marking *marking, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -225,6 +249,8 @@ void control_object_written(struct control *control, const struct store *store, 
     if (kind != NULL && kind->defines_resource)
         custom_objects_each_affected(store, key, mark_condemned, &marking);
     bool was_deleted = store_last_deletion(store, key) != 0;
+    if (was_deleted && kind != NULL && kind->owns_volume_data)
+        mark_volumes_of(&marking, key);
     if (was_deleted)
         owned_each(&control->tasks, key, mark_related, &marking);
     if (strncmp(key, prefix, prefix_bytes) == 0 &&

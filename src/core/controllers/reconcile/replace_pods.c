@@ -66,7 +66,10 @@ static void move_slot(const struct reconcile_context *ctx, struct control_worklo
                            &unavailable);
     if (pod != NULL && pod->offered_boot_ms != 0)
         return; /* Already offered to one specific node (scheduling/rebalance.c). */
-    if (surge > 0 && !workload->controller->has_stable_names && !workload->controller->per_node)
+    /* No other node can attach an exclusive volume while this pod uses it. */
+    const bool holds_volume = pod != NULL && attachments_until(ctx->control, pod) != BOOT_MS_NEVER;
+    if (surge > 0 && !workload->controller->has_stable_names && !workload->controller->per_node &&
+        !holds_volume)
         offer_elsewhere(ctx, workload, candidates, ordinal);
     else if (pod != NULL)
         pod_stop(ctx, pod, "the node is leaving the cluster", false);

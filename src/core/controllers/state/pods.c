@@ -119,6 +119,7 @@ void pod_remove(struct control *control, struct control_pod *pod)
     RB_REMOVE(control_workload_pods, &pod->workload->pods, pod);
     control->pods_count--;
     buf_fini(&pod->claim_keys);
+    mem_free(pod->externals);
     mem_free(pod);
 }
 

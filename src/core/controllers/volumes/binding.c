@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/memory_auto.h"
+#include "candidates/candidates.h"
 #include "claims/constraints.h"
 #include "claims/duplicates.h"
 #include "claims/matching.h"
@@ -15,6 +16,7 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
+#include "volumes/csi.h"
 #include "volumes/replication.h"
 
 /* Maximum register requests that are pending or have an unread response. This is well below a
@@ -126,7 +128,8 @@ void control_on_register_response(struct control *control,
             workload_schedule(control, workload, now_boot_ms);
         return;
     }
-    replication_on_response(control, response);
+    if (!attachment_lease_take_response(control, response, now_boot_ms))
+        replication_on_response(control, response);
 }
 
 /* ---- Binding */
@@ -148,8 +151,9 @@ static void report_waiting(const struct reconcile_context *ctx, const struct con
 struct binder {
     const struct reconcile_context *ctx;
     const uint8_t *waiter_uid;
-    const struct control_pod *pod; /* NULL for a reservation. */
-    boot_ms_t again_boot_ms;       /* When to retry. */
+    struct control_pod *pod; /* NULL for a reservation. */
+    bool is_rejected;        /* A CSI driver cannot provision the volume for this node. */
+    boot_ms_t again_boot_ms; /* When to retry. */
 };
 
 /* Returns a new reference to the value of the subject's register, or NULL if it is not known yet.
@@ -316,6 +320,8 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
     struct model_binding binding = {.claim_created_wall_ms = pvc->created_wall_ms,
                                     .node = ctx->control->config.node};
     struct model_key key;
+    char driver[MODEL_DRIVER_CHARS_MAX + 1];
+    binding.is_external = driver_of(pv, driver);
     memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
     binding.anywhere = pv != NULL && pv_is_shared(ctx->view, pv, pvc);
     if (pv != NULL && model_key_parse(pv->key, &key))
@@ -399,6 +405,13 @@ static bool bind_pvc(struct binder *binder, const struct store_object *pvc)
         return false;
     }
     pv_choose(ctx->view, pvc, &choice);
+    if (choice.kind == PV_EXTERNAL) {
+        binder->is_rejected = !external_claims_provision(ctx, pvc, binder->pod);
+        binder->again_boot_ms = ctx->view->now.boot_ms + RETRY_MS;
+        report_waiting(ctx, binder->pod, "VolumeProvisioning",
+                       "the CSI driver has yet to provision a volume; see the events of the PVC");
+        return false;
+    }
     if (choice.kind == PV_FOUND && !reserve_pv(binder, choice.object, pvc))
         return false;
     json_t *value = read_register(binder, pvc, wanted_binding(ctx, pvc, choice.object));
@@ -470,6 +483,30 @@ static bool waits_for_fencing(const struct reconcile_context *ctx, struct contro
     return false;
 }
 
+/* Returns true if the pod has to wait until its external volumes are attached. */
+static bool waits_for_attachment(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    const char *obstacle = external_claims_attach(ctx, pod);
+    if (obstacle == NULL)
+        return false;
+    if (obstacle[0] != '\0')
+        report_waiting(ctx, pod, "VolumeAttachment", obstacle);
+    workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms + RETRY_MS);
+    return true;
+}
+
+/* Tries the binding again, on another node if the driver has rejected this one. */
+static void retry_binding(const struct binder *binder)
+{
+    static const char reason[] = "the CSI driver cannot provision a volume for the node";
+    struct control_pod *pod = binder->pod;
+    workload_schedule(binder->ctx->control, pod->workload, binder->again_boot_ms);
+    if (!binder->is_rejected)
+        return;
+    decline_slot(binder->ctx, pod->workload, pod->ordinal, reason, FAILED_HOLD_MS);
+    pod_stop(binder->ctx, pod, reason, false);
+}
+
 bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct control_pod *pod, const struct model_workload *spec)
 {
@@ -481,6 +518,8 @@ bool volumes_ready(const struct reconcile_context *ctx, struct control_workload 
         workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + RETRY_MS);
         return false;
     }
+    if (!external_claims_admit(ctx, pod, spec))
+        return false;
     /* Bind in name order, so that two pods with the same PVCs cannot each bind a different one. */
     for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
         struct volume_constraints place;
@@ -505,9 +544,11 @@ bool volumes_ready(const struct reconcile_context *ctx, struct control_workload 
             return false;
         }
         if (pvc == NULL || !bind_pvc(&binder, pvc)) {
-            workload_schedule(ctx->control, workload, binder.again_boot_ms);
+            retry_binding(&binder);
             return false;
         }
     }
-    return !waits_for_fencing(ctx, pod, spec);
+    /* A PVC may just have been bound to an external volume that a user has created. */
+    return external_claims_admit(ctx, pod, spec) && !waits_for_fencing(ctx, pod, spec) &&
+           !waits_for_attachment(ctx, pod);
 }

@@ -79,6 +79,9 @@ int move_precheck(const struct decision_input *input, struct error *error)
     if (binding->node == 0)
         return error_set(error, ERROR_CONFLICT,
                          "the PVC has no data yet: it is placed when a pod first uses it");
+    if (binding->is_external)
+        return error_set(error, ERROR_INVALID,
+                         "the PVC belongs to a CSI driver, so its volume follows its pods");
     if (binding->anywhere)
         return error_set(error, ERROR_INVALID,
                          "the PVC's data is on a server that every node can reach");

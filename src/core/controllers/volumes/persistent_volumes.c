@@ -3,15 +3,14 @@
  * unless its reclaim policy is Retain. The data follows the object (src/node/volume). */
 #include <string.h>
 
-#include "base/memory_auto.h"
 #include "claims/matching.h"
+#include "control_internal.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
-#include "model/validation/canonical.h"
 #include "objects/object_controller.h"
 #include "writes/writer.h"
 
@@ -112,12 +111,10 @@ static bool has_outgrown(const struct store_object *pvc, const struct store_obje
 static boot_ms_t update_volume(const struct object_view *view, const struct object_writer *writer,
                                const struct store_object *pvc, const struct model_binding *binding)
 {
-    const struct control_output *output = writer->ctx->output;
     const struct store_object *pv = pv_find_claimed(view->store, binding->volume, pvc->key);
     json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
     json_t *spec = json_object_get(volume, "spec");
-    size_t size_bytes = 0;
-    if (json_object_get(spec, "csi") == NULL)
+    if (json_object_get(spec, "csi") == NULL || model_volume_is_external(volume))
         return BOOT_MS_NEVER;
     const bool grows = has_outgrown(pvc, pv);
     const bool lacks_node = binding->node != 0 && json_object_get(spec, "nodeAffinity") == NULL;
@@ -128,13 +125,23 @@ static boot_ms_t update_volume(const struct object_view *view, const struct obje
         (void)json_object_set(spec, "capacity", field_at(wanted, "spec.capacity"));
     if (lacks_node)
         (void)json_object_set(spec, "nodeAffinity", field_at(wanted, "spec.nodeAffinity"));
-    MEM_AUTO char *body = model_dump_generated(volume, &size_bytes);
-    if (!view->lacks_majority && !view->cluster->is_minority)
-        output->submit(output->context,
-                       &(struct control_request){.key = pv->key,
-                                                 .body = {(const uint8_t *)body, size_bytes},
-                                                 .is_coordinated = true,
-                                                 .base_hlc = pv->version.hlc});
+    object_submit_if_current(writer->ctx, pv, volume);
+    return view->now.boot_ms + UPDATE_CHECK_MS;
+}
+
+/* Gives an external volume that a user has created its claimRef, so that it is released with the
+ * PVC. The write is conditional, because the driver's sidecars also change the object. */
+static boot_ms_t claim_external(const struct object_view *view, const struct object_writer *writer,
+                                const struct store_object *pvc, const struct model_binding *binding)
+{
+    const struct store_object *pv = pv_find(view->store, binding->volume);
+    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    if (pv == NULL || field_at(volume, "spec.claimRef.uid") != NULL)
+        return BOOT_MS_NEVER;
+    json_auto_t *created = volume_of(view->store, pvc, binding);
+    (void)json_object_set(json_object_get(volume, "spec"), "claimRef",
+                          field_at(created, "spec.claimRef"));
+    object_submit_if_current(writer->ctx, pv, volume);
     return view->now.boot_ms + UPDATE_CHECK_MS;
 }
 
@@ -151,6 +158,8 @@ static boot_ms_t provide_volume(const struct object_view *view, const struct obj
         if (!model_binding_read_volume(object->body, binding.volume))
             return BOOT_MS_NEVER;
     }
+    if (model_binding_is_external(object->body))
+        return claim_external(view, writer, pvc, &binding);
     model_binding_volume_name(pvc->uid, own);
     memcpy(key, pvc->key, strlen(pvc->key) + 1);
     /* A PVC outlasts its pods, so a user who deletes both objects may delete the volume first. */

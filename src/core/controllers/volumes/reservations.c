@@ -5,6 +5,7 @@
 #include "claims/constraints.h"
 #include "claims/matching.h"
 #include "controllers/storage_classes.h"
+#include "csi.h"
 #include "model/object/storage_class.h"
 #include "objects/object_controller.h"
 #include "writes/writer.h"
@@ -31,6 +32,7 @@ static boot_ms_t reserve_volume(const struct object_view *view, const struct obj
     const struct reconcile_context *ctx = writer->ctx;
     const struct store_object *pvc = view->object;
     char key[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
+    char driver[MODEL_DRIVER_CHARS_MAX + 1];
     boot_ms_t again_boot_ms = view->now.boot_ms + STANDBY_MS;
     struct pv_choice choice;
     const struct store_object *binding = pv_binding_or_reservation(view->store, pvc);
@@ -40,7 +42,12 @@ static boot_ms_t reserve_volume(const struct object_view *view, const struct obj
         return BOOT_MS_NEVER;
     pv_choose(view->cluster, pvc, &choice);
     object_writer_charge(writer, choice.read_bytes);
-    if (!is_reserved_at_once(control_class_of(view->store, pvc), &choice))
+    const struct store_object *class = control_class_of(view->store, pvc);
+    if (choice.kind == PV_EXTERNAL && model_class_decode(class->body).is_immediate) {
+        (void)external_claims_provision(ctx, pvc, NULL);
+        return view->now.boot_ms + MATCH_AGAIN_MS;
+    }
+    if (!is_reserved_at_once(class, &choice))
         return choice.kind == PV_NONE ? view->now.boot_ms + MATCH_AGAIN_MS : BOOT_MS_NEVER;
     if (choice.kind == PV_NEW && !volumes_can_provision(view->cluster, pvc, choice.size_bytes))
         return view->now.boot_ms + MATCH_AGAIN_MS;
@@ -55,9 +62,10 @@ static boot_ms_t reserve_volume(const struct object_view *view, const struct obj
         return again_boot_ms;
     model_binding_volume_name(pvc->uid, volume);
     if (model_reservation_key(pvc->key, pvc->uid, key))
-        volumes_write_owned(
-            ctx, pvc, key,
-            json_pack("{s:s}", "volume", pv != NULL ? strrchr(pv->key, '/') + 1 : volume));
+        volumes_write_owned(ctx, pvc, key,
+                            json_pack("{s:s, s:o*}", "volume",
+                                      pv != NULL ? strrchr(pv->key, '/') + 1 : volume, "external",
+                                      driver_of(pv, driver) ? json_true() : NULL));
     return again_boot_ms; /* The write may have failed. */
 }
 

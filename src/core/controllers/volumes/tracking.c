@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "binding_changes.h"
+#include "csi.h"
 #include "model/encoding/json_search.h"
 #include "model/object/owner.h"
 #include "volumes/replication.h"
@@ -140,6 +141,9 @@ void control_volume_event(struct control *control, const struct control_view *vi
         return;
     case VOLUME_MOVE_RENEWED:
         control->replication->expiry.renewed_boot_ms = view->now.boot_ms;
+        return;
+    case VOLUME_MOUNTS_LISTED:
+        attachments_take_mounts(control, view, event);
         return;
     case VOLUME_REQUEST_ABANDONED:
         binding_changes_abandon(control, event->ticket);

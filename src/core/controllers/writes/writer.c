@@ -176,6 +176,22 @@ void object_create_owned(const struct reconcile_context *ctx, const struct store
         json_decref(document);
 }
 
+void object_submit_if_current(const struct reconcile_context *ctx,
+                              const struct store_object *object, const json_t *document)
+{
+    size_t size_bytes = 0;
+    if (ctx->view->lacks_majority || ctx->view->is_minority)
+        return;
+    MEM_AUTO char *body = document != NULL ? model_dump_generated(document, &size_bytes) : NULL;
+    ctx->output->submit(
+        ctx->output->context,
+        &(struct control_request){.verb = document != NULL ? CONTROL_APPLY : CONTROL_DELETE,
+                                  .key = object->key,
+                                  .body = {(const uint8_t *)body, size_bytes},
+                                  .is_coordinated = true,
+                                  .base_hlc = object->version.hlc});
+}
+
 void progress_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                     struct progress_name name, json_t *fields)
 {

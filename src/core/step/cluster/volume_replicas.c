@@ -1,8 +1,11 @@
 #include "shoal/volume_replicas.h"
 
+#include "base/bytes.h"
+#include "controllers/csi.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
+#include "shoal/csi.h"
 #include "shoal/features.h"
 #include "shoal/storage_classes.h"
 
@@ -10,6 +13,14 @@ const char *core_default_storage_class(const struct core *core)
 {
     const char *name = control_default_class(core->store);
     return name != NULL && core_all_support(core, CORE_FEATURE_STORAGE_CLASSES) ? name : NULL;
+}
+
+json_t *core_csi_volume(const struct core *core, const char *claim_key, struct error *error)
+{
+    struct member_view self;
+    const bool is_known = member_find(core->members, core->node, &self) && self.record != NULL;
+    return control_csi_volume(core->control, core->store, claim_key,
+                              is_known ? self.record->name : bytes_of_string(""), error);
 }
 
 void core_volume_policy(const struct core *core, const struct core_object *claim,

@@ -1,6 +1,7 @@
 /* Applies finalizers and foreground deletion to writes (model/object/finalizers.h). */
 #include "model/object/finalizers.h"
 #include "base/bytes.h"
+#include "controllers/csi.h"
 #include "controllers/pvc_protection.h"
 #include "core_internal.h"
 #include "model/object/namespace.h"
@@ -20,6 +21,8 @@ static const char *find_added_finalizer(const struct core *core, const struct st
     const struct model_kind_info *kind = model_key_kind(current->key);
     if (kind != NULL && kind->defines_resource)
         return MODEL_FINALIZER_CUSTOM_OBJECTS;
+    if (control_pv_is_bound(core->store, current))
+        return MODEL_FINALIZER_PV_PROTECTION;
     return control_pvc_is_in_use(core->control, core->store, current->key)
                ? MODEL_FINALIZER_PVC_PROTECTION
                : NULL;

@@ -61,6 +61,11 @@
     X(PERSISTENTVOLUMECLAIM, persistentvolumeclaim)                                                \
     X(PERSISTENTVOLUME, persistentvolume)                                                          \
     X(STORAGECLASS, storageclass)                                                                  \
+    X(CSIDRIVER, csidriver)                                                                        \
+    X(CSINODE, csinode)                                                                            \
+    X(CSISTORAGECAPACITY, csistoragecapacity)                                                      \
+    X(VOLUMEATTACHMENT, volumeattachment)                                                          \
+    X(VOLUMEATTRIBUTESCLASS, volumeattributesclass)                                                \
     X(VOLUMEBINDING, volumebinding)                                                                \
     X(VOLUMEREPLICATION, volumereplication)                                                        \
     X(VOLUMEREPLICA, volumereplica)                                                                \

@@ -1,5 +1,6 @@
 /* core/v1 PersistentVolume: the storage behind a PVC. Shoal provisions one when the first pod of an
- * unbound PVC starts. Users can also create one for an existing directory. */
+ * unbound PVC starts. Users create one for an existing directory, and CSI drivers for their
+ * volumes. */
 #include <string.h>
 
 #include "kinds/common.h"
@@ -16,33 +17,37 @@ static const struct model_schema_field local[] = {
 static const struct model_schema_object schema_local = {"LocalVolumeSource", local,
                                                         MODEL_COUNT(local), NULL};
 
-#define NO_NETWORK                                                                                 \
-    "nfs is the only network storage; omit the PersistentVolume to provision its claim on "        \
-    "a node's disk"
+#define NO_NETWORK "in-tree network storage is limited to nfs; use the storage's CSI driver"
+
+static const struct model_schema_field secret_reference[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, .required = true},
+    {.name = "namespace",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_LABEL_NAME,
+     .required = true},
+};
+static const struct model_schema_object schema_secret_reference = {
+    "SecretReference", secret_reference, MODEL_COUNT(secret_reference), NULL};
 
 static void check_driver(struct model_checker *checker, json_t *object,
                          const struct model_path *path)
 {
-    const char *driver = model_json_text(object, "driver");
-    if (driver != NULL && strcmp(driver, MODEL_VOLUME_DRIVER) != 0)
-        model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED, NO_NETWORK);
+    if (!model_driver_is_external(field_text(object, "driver")) && json_object_size(object) > 2)
+        model_check_warn(checker, path,
+                         "ignored, except for driver and volumeHandle: the volume is a directory");
 }
 
-#define DRIVER_IGNORED(name_)                                                                      \
-    {                                                                                              \
-        .name = (name_), .support = MODEL_IGNORED, .reason = "a local directory does not use it"   \
-    }
 static const struct model_schema_field driver[] = {
-    {.name = "driver", .type = MODEL_TYPE_STRING, .required = true},
+    MODEL_FIELD_DRIVER("driver"),
     {.name = "volumeHandle", .type = MODEL_TYPE_STRING, .required = true},
-    DRIVER_IGNORED("readOnly"),
-    DRIVER_IGNORED("fsType"),
-    DRIVER_IGNORED("volumeAttributes"),
-    DRIVER_IGNORED("controllerPublishSecretRef"),
-    DRIVER_IGNORED("nodeStageSecretRef"),
-    DRIVER_IGNORED("nodePublishSecretRef"),
-    DRIVER_IGNORED("controllerExpandSecretRef"),
-    DRIVER_IGNORED("nodeExpandSecretRef"),
+    {.name = "readOnly", .type = MODEL_TYPE_BOOL},
+    {.name = "fsType", .type = MODEL_TYPE_STRING},
+    {.name = "volumeAttributes", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
+    {.name = "controllerPublishSecretRef", MODEL_OBJECT(schema_secret_reference)},
+    {.name = "nodeStageSecretRef", MODEL_OBJECT(schema_secret_reference)},
+    {.name = "nodePublishSecretRef", MODEL_OBJECT(schema_secret_reference)},
+    {.name = "controllerExpandSecretRef", MODEL_OBJECT(schema_secret_reference)},
+    {.name = "nodeExpandSecretRef", MODEL_OBJECT(schema_secret_reference)},
 };
 static const struct model_schema_object schema_driver = {"CSIPersistentVolumeSource", driver,
                                                          MODEL_COUNT(driver), check_driver};
@@ -72,14 +77,14 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
     model_check_ratcheted_format(checker, object, "storageClassName", MODEL_FORMAT_SUBDOMAIN, path);
     if (sources_count != 1)
         model_check_report(checker, path, MODEL_REASON_REQUIRED,
-                           "must have exactly one source: hostPath, local or nfs");
+                           "must have exactly one source: csi, hostPath, local or nfs");
     else if (is_local && json_object_get(object, "nodeAffinity") == NULL)
         model_check_report(
             checker, MODEL_PATH_KEY(path, "nodeAffinity"), MODEL_REASON_REQUIRED,
             "is required for a local volume, to select the node that has the directory");
     if (remote != NULL)
         model_check_mount_options(checker, remote, options, MODEL_PATH_KEY(path, "mountOptions"));
-    else if (options != NULL)
+    else if (options != NULL && !model_driver_is_external(field_text(object, "csi.driver")))
         model_check_warn(checker, MODEL_PATH_KEY(path, "mountOptions"),
                          "ignored: mount options do not apply to a local directory");
 }
@@ -127,9 +132,7 @@ static const struct model_schema_field model_fields[] = {
     {.name = "mountOptions", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 32},
     {.name = "volumeMode", MODEL_ONE_OF(model_volume_modes), .default_value = "Filesystem"},
     {.name = "nodeAffinity", MODEL_OBJECT(schema_affinity)},
-    {.name = "volumeAttributesClassName",
-     .type = MODEL_TYPE_STRING,
-     MODEL_IGNORE("local disks have no volume attributes")},
+    {.name = "volumeAttributesClassName", .type = MODEL_TYPE_STRING},
 };
 static const struct model_schema_object schema_spec = {"PersistentVolumeSpec", model_fields,
                                                        MODEL_COUNT(model_fields), check_spec};
@@ -176,7 +179,7 @@ static const struct model_column columns[] = {
     {"Status", "string", false, NULL, "status.phase"},
     {"Claim", "string/blank", false, fill_claim, NULL},
     {"StorageClass", "string/blank", false, NULL, "spec.storageClassName"},
-    {"VolumeAttributesClass", "string", false, model_cell_unset, NULL},
+    {"VolumeAttributesClass", "string", false, model_cell_attributes_class, NULL},
     {"Reason", "string/blank", false, NULL, "status.reason"},
     MODEL_COLUMN_AGE,
     {"VolumeMode", "string", true, NULL, "spec.volumeMode"},

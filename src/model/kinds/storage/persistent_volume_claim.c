@@ -57,7 +57,7 @@ static const struct model_column columns[] = {
     {"Capacity", "string/blank", false, NULL, "status.capacity.storage"},
     {"Access Modes", "string/blank", false, fill_modes, NULL},
     {"StorageClass", "string/blank", false, NULL, "spec.storageClassName"},
-    {"VolumeAttributesClass", "string", false, model_cell_unset, NULL},
+    {"VolumeAttributesClass", "string", false, model_cell_attributes_class, NULL},
     MODEL_COLUMN_AGE,
     {"VolumeMode", "string", true, NULL, "spec.volumeMode"},
 };

@@ -1,21 +1,31 @@
 /* storage.k8s.io/v1 StorageClass: sets how PVCs of this class are bound
  * (model/object/storage_class.h) and their default settings (model/object/volume_policy.h).
- * Whatever the provisioner, data is stored on a node's disk. */
+ * Unless the provisioner is a CSI driver, data is stored on a node's disk. */
+#include "model/object/storage_class.h"
 #include "kinds/common.h"
 
 static const char *const policies[] = {"Delete", "Retain", NULL};
 static const char *const binding_modes[] = {"WaitForFirstConsumer", "Immediate", NULL};
 
-#define REASON_LOCAL_DISK "volumes are directories on the node that runs the pod"
+#define REASON_LOCAL_DISK                                                                          \
+    "the provisioner is not a CSI driver, so volumes are directories on a node"
 
 static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     model_check_ratcheted_format(checker, object, "provisioner", MODEL_FORMAT_ANNOTATION, path);
     const json_t *parameters = json_object_get(object, "parameters");
     const struct model_path *at = MODEL_PATH_KEY(path, "parameters");
-    if (model_check_volume_policy(checker, parameters, at) < json_object_size(parameters) &&
-        checker->unknown == MODEL_UNKNOWN_REJECTED)
+    const size_t settings_count = model_check_volume_policy(checker, parameters, at);
+    if (model_provisioner_is_external(field_text(object, "provisioner"))) {
+        if (settings_count > 0)
+            model_check_warn(checker, at, "the settings of Shoal do not apply to a CSI driver");
+        return;
+    }
+    if (settings_count < json_object_size(parameters) && checker->unknown == MODEL_UNKNOWN_REJECTED)
         model_check_warn(checker, at, "ignored, except for the settings of Shoal: %s",
+                         REASON_LOCAL_DISK);
+    if (json_object_get(object, "mountOptions") != NULL)
+        model_check_warn(checker, MODEL_PATH_KEY(path, "mountOptions"), "ignored: %s",
                          REASON_LOCAL_DISK);
 }
 
@@ -44,10 +54,7 @@ static const struct model_schema_field fields[] = {
     {.name = "provisioner", .type = MODEL_TYPE_STRING, .required = true},
     {.name = "parameters", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
     {.name = "reclaimPolicy", MODEL_ONE_OF(policies), .default_value = "Delete"},
-    {.name = "mountOptions",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     MODEL_IGNORE(REASON_LOCAL_DISK)},
+    {.name = "mountOptions", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST},
     {.name = "allowVolumeExpansion", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
     {.name = "volumeBindingMode", MODEL_ONE_OF(binding_modes), .default_value = "Immediate"},
     {.name = "allowedTopologies",
@@ -88,6 +95,8 @@ const struct model_kind_info model_kind_storageclass = {
     .singular = "storageclass",
     .short_name = "sc",
     .writable = true,
+    .apply_priority =
+        1, /* Apply a class before its PVCs, which would otherwise get a local disk. */
     .affects_placement = true,
     .schema = &schema,
     .check_update = check_update,

@@ -12,8 +12,8 @@ metadata: {name: a}
 apiVersion: v1
 kind: pod
 ---
-apiVersion: storage.k8s.io/v1
-kind: CSIDriver
+apiVersion: v1
+kind: PodPreset
 ---
 apiVersion: v1
 kind: Whatever

@@ -3,8 +3,8 @@ apiVersion: policy/v1beta1
 kind: PodSecurityPolicy
 metadata: {name: x}
 ---
-apiVersion: storage.k8s.io/v1
-kind: CSIDriver
+apiVersion: v1
+kind: PodPreset
 metadata: {name: x}
 ---
 apiVersion: networking.k8s.io/v1beta1

@@ -3,7 +3,7 @@ kind: Pod
 metadata: {name: server}
 spec:
   volumes:
-  - {name: a, csi: {driver: secrets-store.csi.k8s.io}}
+  - {name: a, csi: {driver: ../source.shoal.dev}}
   - {name: b, csi: {driver: source.shoal.dev}}
   - {name: c, csi: {driver: source.shoal.dev, readOnly: false, volumeAttributes: {url: 'hf://a/b'}}}
   - {name: d, csi: {driver: source.shoal.dev, volumeAttributes: {url: 'file:///etc/shadow'}}}

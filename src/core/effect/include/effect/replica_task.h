@@ -57,6 +57,12 @@ struct replica_orphan {
     uint32_t revision; /* The last revision of the binding at which it was the PVC's data. */
 };
 
+/* A volume of a CSI driver that is, or may be, staged or published on this node. */
+struct volume_mount {
+    const char *volume;      /* The name of its PersistentVolume. */
+    uint64_t expanded_bytes; /* The size to which the node has expanded it, or 0. */
+};
+
 enum volume_event_kind {
     VOLUME_REPLICA_REPORTED, /* `replica` was found at startup, or its task has ended. */
     /* All replicas on the disk have been reported. No task starts before this. */
@@ -75,6 +81,9 @@ enum volume_event_kind {
     /* The client of the CORE_VOLUME request with `ticket` has gone. The request stops, unless it is
      * already writing the binding, and still gets a reply. */
     VOLUME_REQUEST_ABANDONED,
+    /* `mounts` replaces the list of this node's CSI volumes. Nothing is detached before the first
+     * list. A volume must be listed before it is staged, and before its pod is reported as gone. */
+    VOLUME_MOUNTS_LISTED,
 };
 
 /* The content of an EVENT_VOLUME. */
@@ -84,6 +93,8 @@ struct volume_event {
     const struct replica_report *replica;
     const struct replica_orphan *orphans;
     size_t orphans_count;
+    const struct volume_mount *mounts;
+    size_t mounts_count;
     const struct json_t *plan;
     bool node_is_off;
     uint64_t ticket;

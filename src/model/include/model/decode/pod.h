@@ -103,6 +103,7 @@ enum model_volume_kind {
     MODEL_VOLUME_REMOTE,        /* A network file system, which every node can mount. */
     MODEL_VOLUME_IMAGE,         /* The files of an image. */
     MODEL_VOLUME_SOURCE,        /* Files that the cluster downloads once. */
+    MODEL_VOLUME_CSI,           /* An inline volume of a CSI driver. */
     MODEL_VOLUME_KINDS_COUNT,
 };
 
@@ -152,6 +153,8 @@ struct model_volume {
     enum model_pull_policy pull_policy;
     /* For SOURCE: its description (model/pod/source_volume.h). */
     const char *source;
+    /* For CSI: the CSIVolumeSource as JSON. */
+    const char *csi;
 };
 
 /* The action of a probe or lifecycle hook. */

@@ -21,6 +21,9 @@
 /* A controller removes this finalizer from a PersistentVolumeClaim once no pod uses it. */
 #define MODEL_FINALIZER_PVC_PROTECTION "kubernetes.io/pvc-protection"
 
+/* Likewise for the PersistentVolume of a CSI driver, once its PVC is gone. */
+#define MODEL_FINALIZER_PV_PROTECTION "kubernetes.io/pv-protection"
+
 struct model_deletion {
     bool marked; /* Has a deletionTimestamp. */
     bool has_finalizers;

@@ -19,7 +19,11 @@ struct model_class {
     bool is_immediate; /* Its PVCs are bound without waiting for a pod. */
     bool provisions;   /* False if it only groups the PersistentVolumes that users create. */
     bool allows_expansion;
+    bool is_external; /* A CSI driver provisions its volumes. */
 };
+/* Returns true for the name of a CSI driver other than Shoal's. Such a name is a domain, whereas
+ * those of in-tree and other provisioners have a slash (docs/adr/0234). */
+bool model_provisioner_is_external(const char *provisioner);
 struct model_class model_class_decode(struct bytes class);
 bool model_class_is_default(struct bytes class);
 /* Returns true if the PVC leaves the choice of its class to the cluster. */

@@ -14,7 +14,10 @@
 #include "model/types.h"
 
 /* The CSI driver name of volumes that Shoal provisions. */
-#define MODEL_VOLUME_DRIVER "disk.shoal.dev"
+#define MODEL_VOLUME_DRIVER    "disk.shoal.dev"
+#define MODEL_DRIVER_CHARS_MAX 63
+/* Returns true unless `driver` is empty or Shoal's own. A volume of such a driver is *external*. */
+bool model_driver_is_external(const char *driver);
 
 /* Label on a PVC created by `shoal volume snapshot`. Its value is the source PVC's name, unless
  * that is too long for a label. */
@@ -43,6 +46,9 @@ struct model_binding {
     /* The PVC is bound to a network volume, or to a directory that several nodes have mounted.
      * `node` is then just the node that created the binding. */
     bool anywhere;
+    /* The volume is external, although it may have the name that Shoal would give to the PVC's.
+     * Implies `anywhere`. */
+    bool is_external;
     /* Increases with each phase of a move, so that stale copies can be detected. */
     uint32_t revision;
     /* The last completed move: the source node, and the digest (dirtree/stream.h) of the data that
@@ -92,6 +98,8 @@ bool model_reservation_key(const char *claim_key, const uint8_t claim_uid[static
 /* Reads the name of the volume from a canonical binding or reservation. */
 bool model_binding_read_volume(struct bytes canonical,
                                char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
+/* Returns true if a canonical binding or reservation names an external volume. */
+bool model_binding_is_external(struct bytes canonical);
 /* Builds the key of the provisioned PersistentVolume from the key of a binding or reservation.
  * Returns false for any other key. */
 bool model_binding_volume_key(const char *binding_key,
@@ -144,6 +152,7 @@ struct model_pv {
     const char *class;
     struct model_pairs labels;
     bool is_provisioned; /* The volume's data is in a directory that Shoal manages. */
+    bool is_external;    /* It belongs to a CSI driver. */
     bool is_remote;      /* A network volume that all nodes can reach. */
     bool is_on_one_node; /* Its node affinity names a single node. */
     /* The PVC that the volume is reserved for, or "". */
@@ -169,6 +178,9 @@ bool model_pv_is_shared(const struct model_pv *disk, model_access_modes_t claim_
 /* Decodes the nodes that a canonical PersistentVolume is on, or that a canonical StorageClass may
  * provision on, into `where` alone. */
 bool model_topology_decode(struct bytes canonical, struct model_pv *ret_pv);
+/* Decodes a canonical CSIStorageCapacity as the largest volume that it offers: into `class`,
+ * `size_bytes` and `where` alone. */
+bool model_capacity_decode(struct bytes canonical, struct model_pv *ret_pv);
 
 /* Makes the node affinity of a provisioned PersistentVolume name this node. Returns true if that
  * changed `volume`, which may be NULL. */

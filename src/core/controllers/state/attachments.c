@@ -1,0 +1,121 @@
+#include "state/attachments.h"
+
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+
+void attachments_init(struct attachments *attachments)
+{
+    TAILQ_INIT(&attachments->list);
+    attachments->due_boot_ms = BOOT_MS_NEVER;
+}
+
+void attachment_remove(struct attachments *attachments, struct attachment *attachment)
+{
+    TAILQ_REMOVE(&attachments->list, attachment, link);
+    mem_free(attachment);
+}
+
+void attachments_fini(struct attachments *attachments)
+{
+    while (!TAILQ_EMPTY(&attachments->list))
+        attachment_remove(attachments, TAILQ_FIRST(&attachments->list));
+}
+
+struct attachment *attachment_find(const struct control *control, const char *id)
+{
+    struct attachment *attachment = NULL;
+    TAILQ_FOREACH (attachment, &control->attachments.list, link)
+        if (strcmp(attachment->id, id) == 0)
+            break;
+    return attachment;
+}
+
+void attachment_schedule(struct control *control, struct attachment *attachment, boot_ms_t boot_ms)
+{
+    if (boot_ms < attachment->due_boot_ms)
+        attachment->due_boot_ms = boot_ms;
+    if (boot_ms < control->attachments.due_boot_ms)
+        control->attachments.due_boot_ms = boot_ms;
+}
+
+struct attachment *attachment_ensure(struct control *control, const struct control_view *view,
+                                     const struct store_object *pv)
+{
+    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    char id[MODEL_VOLUME_ID_BYTES];
+    struct model_key key;
+    if (pv == NULL || !model_volume_is_external(volume))
+        return NULL;
+    model_volume_id(volume, id);
+    struct attachment *attachment = attachment_find(control, id);
+    if (attachment == NULL) {
+        attachment = MEM_NEW(struct attachment);
+        memcpy(attachment->id, id, sizeof(id));
+        attachment->tracked_boot_ms = view->now.boot_ms;
+        attachment->disk_sequence = view->disk_requested;
+        /* Running pods rely on this, so it ignores later changes to the access modes. */
+        attachment->is_exclusive = model_volume_is_exclusive(volume);
+        TAILQ_INSERT_TAIL(&control->attachments.list, attachment, link);
+        attachment_schedule(control, attachment, 0);
+    }
+    (void)snprintf(attachment->volume, sizeof(attachment->volume), "%s", strrchr(pv->key, '/') + 1);
+    if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
+                      field_text(volume, "spec.claimRef.namespace"),
+                      field_text(volume, "spec.claimRef.name")))
+        (void)model_key_format(&key, attachment->claim_key);
+    return attachment;
+}
+
+void attachments_note_extension(struct control *control,
+                                const struct control_lease_response *response,
+                                boot_ms_t now_boot_ms)
+{
+    struct attachment *attachment = NULL;
+    TAILQ_FOREACH (attachment, &control->attachments.list, link) {
+        struct attachment_lease *lease = &attachment->lease;
+        if (lease->ticket != response->ticket)
+            continue;
+        lease->ticket = 0;
+        if (response->until_boot_ms > lease->until_boot_ms)
+            lease->until_boot_ms = response->until_boot_ms;
+        /* The retries end with the lease, because the voters may hear a node that cannot hear them.
+         */
+        if (response->outcome != CONTROL_LEASE_UNDECIDED || now_boot_ms >= lease->until_boot_ms)
+            lease->ballot = response->ballot;
+        attachment_schedule(control, attachment, 0);
+    }
+}
+
+bool attachment_serves(const struct attachment *attachment, const struct control_pod *pod)
+{
+    if (pod_is_finished(pod))
+        return false;
+    /* A pod whose template is no longer known may mount any PVC of its namespace. */
+    if (!pod->knows_claims && pod->state != POD_ASSIGNED)
+        return attachment->is_mounted &&
+               keys_share_namespace(attachment->claim_key, pod->workload->key);
+    for (size_t i = 0; i < pod->externals_count; i++)
+        if (strcmp(pod->externals[i].volume_id, attachment->id) == 0)
+            return true;
+    return false;
+}
+
+boot_ms_t attachments_until(const struct control *control, const struct control_pod *pod)
+{
+    boot_ms_t until_boot_ms = BOOT_MS_NEVER;
+    const struct attachment *attachment = NULL;
+    if (pod->knows_claims && pod->externals_count == 0)
+        return until_boot_ms;
+    for (size_t i = 0; i < pod->externals_count; i++)
+        if (pod->externals[i].volume_id[0] == '\0')
+            return 0; /* The pod was adopted, and its PersistentVolume is hidden or gone. */
+    TAILQ_FOREACH (attachment, &control->attachments.list, link)
+        if (attachment->is_exclusive && attachment->lease.until_boot_ms < until_boot_ms &&
+            attachment_serves(attachment, pod))
+            until_boot_ms = attachment->lease.until_boot_ms;
+    return until_boot_ms;
+}

@@ -1,0 +1,378 @@
+/* Attaches external volumes to this node, and detaches them (docs/adr/0235). A driver's attacher
+ * attaches a volume while its VolumeAttachment exists, and holds the deletion of that object with a
+ * finalizer until it has detached the volume.
+ *
+ * An exclusive volume is attached only under its lease (attachment_lease.c), and only after the
+ * attachment in its register is gone. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/memory_auto.h"
+#include "claims/matching.h"
+#include "csi.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_search.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/validation/canonical.h"
+#include "objects/object_controller.h"
+#include "replication.h"
+#include "writes/writer.h"
+
+/* A volume that no other node needs stays attached to an unreachable node for as long as in
+ * Kubernetes. Pods that share it may still run there. */
+#define ABANDONED_MS 360000
+/* How often a VolumeAttachment's node is checked. */
+#define SURVEY_MS 10000
+
+/* One reconciliation. */
+struct attaching {
+    const struct reconcile_context *ctx;
+    struct attachment *attachment;
+    json_t *volume; /* The PersistentVolume. */
+    const char *driver;
+    bool needs_attacher;
+    char node_name[MODEL_NAME_CHARS_MAX + 1]; /* This node's. */
+    char key[MODEL_KEY_TEXT_BYTES_MAX];       /* Of this node's VolumeAttachment. */
+};
+
+/* Sets the reason why pods wait. Returns false. */
+__attribute__((format(printf, 2, 3))) static bool hold_back(const struct attaching *work,
+                                                            const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(work->attachment->obstacle, sizeof(work->attachment->obstacle), format,
+                    arguments);
+    va_end(arguments);
+    return false;
+}
+
+/* ---- VolumeAttachments */
+
+/* Returns a UID that marks its object as generated, which keeps it out of backups. */
+static void generate_attachment_uid(struct control *control, uint8_t ret_uid[static 16])
+{
+    uint8_t random[16];
+    pod_generate_uid(control, random);
+    object_derive_uid(random, "", 0, ret_uid);
+}
+
+static bool create_attachment(const struct attaching *work, const struct attachment_record *record)
+{
+    const struct control_output *output = work->ctx->output;
+    const struct model_kind_info *kind = &model_kind_volumeattachment;
+    char key[MODEL_KEY_TEXT_BYTES_MAX], node[17];
+    size_t size_bytes = 0;
+    (void)model_attachment_key(work->volume, record->node_name, key);
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, record->node);
+    json_auto_t *json = json_pack(
+        "{s:s, s:s, s:{s:{s:s}, s:s}, s:{s:s, s:s, s:{s:s}}}", "apiVersion", kind->api_version,
+        "kind", kind->name, "metadata", "annotations", MODEL_ANNOTATION_ATTACHED_NODE, node, "name",
+        strrchr(key, '/') + 1, "spec", "attacher", work->driver, "nodeName", record->node_name,
+        "source", "persistentVolumeName", work->attachment->volume);
+    MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
+    struct control_write write = {.key = key, .body = {(const uint8_t *)body, size_bytes}};
+    memcpy(write.uid, record->uid, sizeof(write.uid));
+    return output->write_object(output->context, &write);
+}
+
+/* Deletes a VolumeAttachment, but only once the attacher has responded to it. An earlier deletion
+ * could overtake the attacher's finalizer, and leave the volume attached. Returns false if it has
+ * to wait for that. */
+static bool delete_attachment(const struct reconcile_context *ctx,
+                              const struct store_object *object, const char *driver)
+{
+    const struct model_deletion deletion = model_deletion_of(object->body);
+    if (!deletion.has_finalizers && driver_status_of(ctx->view->store, object) == NULL &&
+        driver_requires_attachment(ctx->view->store, driver))
+        return false;
+    if (!deletion.marked)
+        object_submit_if_current(ctx, object, NULL);
+    return true;
+}
+
+/* Returns false, because the volume is not detached yet. */
+static bool detach(const struct attaching *work, const struct store_object *object)
+{
+    json_auto_t *json = model_body_parse(object->body);
+    json_auto_t *status = driver_read_status(work->ctx->view->store, object);
+    if (delete_attachment(work->ctx, object, work->driver) && strcmp(object->key, work->key) == 0)
+        memcpy(work->attachment->deleted_uid, object->uid, sizeof(object->uid));
+    return hold_back(work, "CSI driver %s %s the volume from %.60s", work->driver,
+                     field_at(status, "detachError") != NULL ? "cannot detach"
+                                                             : "has yet to detach",
+                     field_text(json, "spec.nodeName"));
+}
+
+/* Returns true once this node's VolumeAttachment, which may be NULL, is attached. */
+static bool is_attached(const struct attaching *work, const struct store_object *object)
+{
+    if (object != NULL && (model_deletion_of(object->body).marked ||
+                           memcmp(object->uid, work->attachment->deleted_uid, 16) == 0))
+        return detach(work, object);
+    json_auto_t *status =
+        object != NULL ? driver_read_status(work->ctx->view->store, object) : NULL;
+    return field_true(status, "attached") ||
+           hold_back(work, "CSI driver %s %s the volume", work->driver,
+                     field_at(status, "attachError") != NULL ? "cannot attach"
+                                                             : "has yet to attach");
+}
+
+static struct attachment_record own_record(const struct attaching *work)
+{
+    const uint64_t self = work->ctx->control->config.node;
+    struct attachment_record record = {.holder = self, .node = self};
+    memcpy(record.node_name, work->node_name, sizeof(record.node_name));
+    return record;
+}
+
+/* ---- Volumes that nodes share. Returns true if there is nothing left to do. */
+
+static bool reconcile_shared(const struct attaching *work, bool has_pods)
+{
+    const struct store_object *object = store_object(work->ctx->view->store, work->key);
+    struct attachment_record record = own_record(work);
+    if (!has_pods)
+        return object == NULL || detach(work, object);
+    if (!work->needs_attacher)
+        return true;
+    if (object == NULL) {
+        generate_attachment_uid(work->ctx->control, record.uid);
+        (void)create_attachment(work, &record);
+    }
+    return is_attached(work, object);
+}
+
+/* ---- Exclusive volumes. All but the last function need the lease. */
+
+static bool is_unset(const uint8_t uid[static 16])
+{
+    return memcmp(uid, (const uint8_t[16]){0}, 16) == 0;
+}
+
+/* Records a VolumeAttachment that `create_recorded` then creates. */
+static void record_new(const struct attaching *work, struct attachment_record record)
+{
+    struct attachment *attachment = work->attachment;
+    if (is_unset(attachment->new_uid))
+        generate_attachment_uid(work->ctx->control, attachment->new_uid);
+    memcpy(attachment->replaced_uid, record.uid, sizeof(record.uid));
+    memcpy(record.uid, attachment->new_uid, sizeof(record.uid));
+    attachment_lease_write(work->ctx, attachment, &record);
+}
+
+/* Creates the recorded VolumeAttachment, of which this node has neither a version nor a tombstone.
+ *
+ * If another agent has recorded it, it may exist beyond a partition, and the volume may be
+ * attached. Only the attacher can undo that, so it gets a new object for the same node, which is
+ * then deleted. The old UID gets a tombstone, so that it does not reappear. */
+static void create_recorded(const struct attaching *work, const char *key)
+{
+    const struct control_output *output = work->ctx->output;
+    struct attachment *attachment = work->attachment;
+    struct attachment_record record = attachment->lease.record, replaced = record;
+    if (memcmp(record.uid, attachment->new_uid, sizeof(record.uid)) != 0) {
+        record_new(work, record);
+        return;
+    }
+    memcpy(replaced.uid, attachment->replaced_uid, sizeof(replaced.uid));
+    if (!is_unset(replaced.uid) &&
+        !store_has_tombstone(work->ctx->view->store, key, replaced.uid) &&
+        !(create_attachment(work, &replaced) &&
+          output->write_object(output->context, &(struct control_write){.key = key})))
+        return;
+    if (create_attachment(work, &record))
+        memset(attachment->new_uid, 0, sizeof(attachment->new_uid));
+}
+
+/* Returns true if the register names no VolumeAttachment, or one that was deleted. */
+static bool recorded_is_gone(const struct attaching *work,
+                             char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    const struct attachment_record *record = &work->attachment->lease.record;
+    (void)model_attachment_key(work->volume, record->node_name, ret_key);
+    return record->node == 0 || store_is_deleted(work->ctx->view->store, ret_key, record->uid);
+}
+
+struct stray_search {
+    const struct attaching *work;
+    const char *kept_key;
+    const struct store_object *found;
+};
+
+static bool find_stray(void *context, const struct store_object *object)
+{
+    struct stray_search *search = context;
+    char key[MODEL_KEY_TEXT_BYTES_MAX], node_name[MODEL_NAME_CHARS_MAX + 1];
+    if (strcmp(object->key, search->kept_key) != 0 &&
+        model_json_contains(object->body, search->work->attachment->volume, 0) &&
+        slice_text(slice_member(slice_from_member(object->body, "spec"), "nodeName"), node_name,
+                   sizeof(node_name)) &&
+        strcmp(model_attachment_key(search->work->volume, node_name, key), object->key) == 0)
+        search->found = object;
+    return search->found == NULL;
+}
+
+/* Returns a VolumeAttachment of the volume other than `kept_key`, or NULL. The register does not
+ * know those from before a reset of the voters, or before a change of the access modes. */
+static const struct store_object *find_other_attachment(const struct attaching *work,
+                                                        const char *kept_key)
+{
+    struct stray_search search = {.work = work, .kept_key = kept_key};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    store_each_object(work->ctx->view->store,
+                      model_key_prefix(&model_kind_volumeattachment, NULL, prefix), find_stray,
+                      &search);
+    return search.found;
+}
+
+/* Returns true once the volume has no VolumeAttachment but `kept_key`, which may be "". */
+static bool detach_others(const struct attaching *work, const char *kept_key)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object = find_other_attachment(work, kept_key);
+    if (object != NULL)
+        return detach(work, object);
+    if (recorded_is_gone(work, key) || strcmp(key, kept_key) == 0 || !work->needs_attacher)
+        return true;
+    if ((object = store_object(work->ctx->view->store, key)) != NULL)
+        return detach(work, object);
+    create_recorded(work, key);
+    return false;
+}
+
+static bool attach_exclusively(const struct attaching *work)
+{
+    const struct attachment_record *recorded = &work->attachment->lease.record;
+    struct attachment_record record = own_record(work);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const bool is_gone = recorded_is_gone(work, key);
+    /* A node with the name of a former one must not take over its attachment. */
+    const bool is_inherited = !is_gone && recorded->node != record.node;
+    if (!is_gone && !is_inherited && work->attachment->is_mounted && strcmp(key, work->key) != 0)
+        return hold_back(work, "the volume is still mounted under the node's former name");
+    if (!work->attachment->is_ready && !detach_others(work, is_inherited ? "" : work->key))
+        return false;
+    if (!work->needs_attacher)
+        return true;
+    const struct store_object *object = store_object(work->ctx->view->store, work->key);
+    if (object == NULL && is_gone) {
+        record_new(work, record);
+    } else if (object == NULL) {
+        create_recorded(work, key);
+    } else if (memcmp(object->uid, recorded->uid, sizeof(object->uid)) != 0) {
+        /* Another holder has deleted it, unless the register was lost in a reset of the voters. */
+        if (!work->attachment->is_mounted)
+            return detach(work, object);
+        memcpy(record.uid, object->uid, sizeof(record.uid));
+        attachment_lease_write(work->ctx, work->attachment, &record);
+        return false;
+    }
+    return is_attached(work, object);
+}
+
+/* Detaches a volume that this node does not need, wherever it is attached, and releases its lease.
+ * Returns true if nothing is left to do for this node. */
+static bool clean_up(const struct attaching *work)
+{
+    const struct reconcile_context *ctx = work->ctx;
+    struct attachment *attachment = work->attachment;
+    const struct attachment_lease *lease = &attachment->lease;
+    const bool is_own = lease->record.holder == ctx->control->config.node;
+    if (lease->is_known && lease->request == 0 && !is_own) {
+        const struct store_object *object = store_object(ctx->view->store, work->key);
+        if (lease->record.holder != 0 && lease->age_ms < LEASE_EXPIRED_MS)
+            return object == NULL || detach(work, object);
+        if (lease->record.node == 0 && find_other_attachment(work, "") == NULL)
+            return true;
+    }
+    attachment_lease_keep(ctx, attachment, true);
+    if (attachment_lease_is_held(ctx, attachment) && detach_others(work, ""))
+        attachment_lease_write(ctx, attachment, &(struct attachment_record){.holder = 0});
+    return false;
+}
+
+static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
+{
+    const struct attachment_lease *lease = &work->attachment->lease;
+    buf_auto_t holder = BUF_INIT;
+    if (!has_pods)
+        return clean_up(work);
+    if (attachment_lease_is_held(work->ctx, work->attachment))
+        return attach_exclusively(work);
+    if (lease->lacks_majority)
+        return hold_back(work, "the volume may be in use on another node: no majority of the "
+                               "voters is reachable (see shoal lease list)");
+    if (lease->record.holder == 0 || lease->record.holder == work->ctx->control->config.node)
+        return false;
+    why_name_node(work->ctx->view, lease->record.holder, &holder);
+    return hold_back(work,
+                     "the volume is in use on %.60s, and its access mode allows only one node",
+                     buf_text(&holder));
+}
+
+bool attaching_advance(const struct reconcile_context *ctx, struct attachment *attachment,
+                       bool has_pods)
+{
+    const struct store_object *pv = pv_find(ctx->view->store, attachment->volume);
+    const struct bytes name = node_find(ctx->view, ctx->control->config.node).name;
+    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    struct attaching work = {.ctx = ctx,
+                             .attachment = attachment,
+                             .volume = volume,
+                             .driver = field_text(volume, "spec.csi.driver")};
+    char id[MODEL_VOLUME_ID_BYTES];
+    model_volume_id(volume, id);
+    attachment->obstacle[0] = '\0';
+    if (strcmp(id, attachment->id) != 0 || name.size_bytes == 0)
+        return !has_pods ||
+               hold_back(&work, "persistentvolume \"%.100s\" not found", attachment->volume);
+    work.needs_attacher = driver_requires_attachment(ctx->view->store, work.driver);
+    (void)snprintf(work.node_name, sizeof(work.node_name), "%.*s", (int)name.size_bytes,
+                   (const char *)name.data);
+    (void)model_attachment_key(volume, work.node_name, work.key);
+    return attachment->is_exclusive ? reconcile_exclusive(&work, has_pods)
+                                    : reconcile_shared(&work, has_pods);
+}
+
+/* ---- VolumeAttachments that nobody tracks: this node's after a restart, and those of nodes that
+ * are gone */
+
+static bool has_abandoned(const struct control_view *view, uint64_t id)
+{
+    const struct control_node node = node_find(view, id);
+    return node.presence != CONTROL_NODE_PRESENT &&
+           (node.presence != CONTROL_NODE_UNREACHABLE ||
+            view->now.boot_ms >= node.since_boot_ms + ABANDONED_MS);
+}
+
+static boot_ms_t survey_attachment(const struct object_view *view,
+                                   const struct object_writer *writer)
+{
+    const struct reconcile_context *ctx = writer->ctx;
+    json_auto_t *json = model_body_parse(view->object->body);
+    const char *id = json_string_value(
+        json_object_get(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_ATTACHED_NODE));
+    uint64_t node = 0;
+    if (id == NULL || model_node_id_parse(id, SIZE_MAX, &node) == 0)
+        return BOOT_MS_NEVER;
+    const bool is_own = node == ctx->control->config.node;
+    if (!is_own && (view->lacks_majority || !has_abandoned(view->cluster, node) ||
+                    object_coordinator(view->cluster, view->object) != ctx->control->config.node))
+        return view->now.boot_ms + SURVEY_MS;
+    const struct store_object *pv =
+        pv_find(view->store, field_text(json, "spec.source.persistentVolumeName"));
+    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    if (is_own || (pv != NULL && model_volume_is_exclusive(volume)))
+        (void)attachment_ensure(ctx->control, view->cluster, pv);
+    else
+        (void)delete_attachment(ctx, view->object, field_text(json, "spec.attacher"));
+    return view->now.boot_ms + SURVEY_MS;
+}
+
+const struct object_controller object_controller_attachments = {
+    .kind = &model_kind_volumeattachment, .reconcile = survey_attachment};

@@ -1,0 +1,138 @@
+/* Reconciles the external volumes of this node's pods (docs/adr/0235). The pods of an exclusive
+ * volume are stopped before its lease expires, which also protects the volumes of drivers that
+ * attach nothing. */
+#include <stdio.h>
+
+#include "controllers/csi.h"
+#include "csi.h"
+#include "model/encoding/json_parser.h"
+#include "replication.h"
+
+/* How often an attachment is reconciled while it waits for the attacher or for another node. */
+#define ATTACH_POLL_MS 250
+/* The cost of reading a volume's objects; see RUN_BYTES_MAX. */
+#define ATTACHMENT_BYTES 4096
+
+/* ---- Pods */
+
+static bool has_local_pods(const struct control *control, const struct attachment *attachment)
+{
+    for (struct control_pod *pod = pods_first(control); pod != NULL;
+         pod = pods_after(control, pod->uid))
+        if (attachment_serves(attachment, pod))
+            return true;
+    return false;
+}
+
+/* Gives the running pods their deadline, and stops them shortly before it. */
+static void fence_attached_pods(const struct reconcile_context *ctx, struct attachment *attachment,
+                                bool has_changed)
+{
+    struct control *control = ctx->control;
+    const struct attachment_lease *lease = &attachment->lease;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    const bool is_lost = lease->record.holder != 0 && lease->record.holder != control->config.node;
+    /* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
+    const boot_ms_t end_boot_ms = is_lost ? now_boot_ms
+                                  : lease->until_boot_ms != 0
+                                      ? lease->until_boot_ms
+                                      : attachment->tracked_boot_ms + LEASE_MS;
+    const bool stops = now_boot_ms + LEASE_STOP_MS >= end_boot_ms;
+    for (struct control_pod *pod = pods_first(control), *next; pod != NULL; pod = next) {
+        next = pods_after(control, pod->uid);
+        if (!attachment_serves(attachment, pod))
+            continue;
+        if (pod->state == POD_ASSIGNED && has_changed)
+            workload_schedule(control, pod->workload, now_boot_ms);
+        if (pod->state == POD_ASSIGNED || !attachment->is_exclusive)
+            continue;
+        lease_limit_pod(ctx, pod);
+        if (stops)
+            lease_stop_pod(ctx, pod, end_boot_ms,
+                           is_lost ? "the pod's volume is now on another node"
+                                   : "no majority of the lease voters is reachable: the pod's "
+                                     "volume may be attached to another node");
+    }
+    if (attachment->is_exclusive && !stops)
+        attachment_schedule(control, attachment, end_boot_ms - LEASE_STOP_MS);
+}
+
+/* ---- Reconciling */
+
+/* Returns false once the entry is no longer needed. */
+static bool reconcile_attachment(const struct reconcile_context *ctx, struct attachment *attachment)
+{
+    struct control *control = ctx->control;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    const bool has_pods = has_local_pods(control, attachment), was_ready = attachment->is_ready;
+    const bool was_held = attachment_lease_is_held(ctx, attachment);
+    const bool is_needed = has_pods || attachment->is_mounted || !control->attachments.knows_mounts;
+    control->run_bytes += ATTACHMENT_BYTES;
+    attachment->due_boot_ms = now_boot_ms - now_boot_ms % VOLUME_TICK_MS + VOLUME_TICK_MS;
+    if (!was_held) /* The next holder may replace a recorded UID. */
+        memset(attachment->new_uid, 0, sizeof(attachment->new_uid));
+    if (attachment->is_exclusive && is_needed)
+        attachment_lease_keep(ctx, attachment, has_pods);
+    const bool is_settled =
+        (is_needed && !has_pods) || attaching_advance(ctx, attachment, has_pods);
+    attachment->is_ready = is_settled && has_pods;
+    if (!is_settled)
+        attachment_schedule(control, attachment, now_boot_ms + ATTACH_POLL_MS);
+    fence_attached_pods(ctx, attachment,
+                        attachment->is_ready != was_ready || (was_held && !was_ready));
+    if (attachment->expanded_bytes != 0)
+        external_volumes_finish_expansion(ctx, attachment);
+    return is_needed || !is_settled;
+}
+
+void attachments_run(const struct reconcile_context *ctx)
+{
+    struct control *control = ctx->control;
+    struct attachments *attachments = &control->attachments;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (attachments->due_boot_ms > now_boot_ms)
+        return;
+    attachments->due_boot_ms = BOOT_MS_NEVER;
+    for (struct attachment *attachment = TAILQ_FIRST(&attachments->list), *next; attachment != NULL;
+         attachment = next) {
+        /* Leave a part of the budget to the workloads. */
+        const bool is_due =
+            attachment->due_boot_ms <= now_boot_ms && control->run_bytes <= RUN_BYTES_MAX * 3 / 4;
+        const bool is_kept = !is_due || reconcile_attachment(ctx, attachment);
+        next = TAILQ_NEXT(attachment, link);
+        if (is_kept)
+            attachment_schedule(control, attachment, attachment->due_boot_ms);
+        else
+            attachment_remove(attachments, attachment);
+    }
+    if (attachments->due_boot_ms <= now_boot_ms)
+        attachments->due_boot_ms = now_boot_ms + 1;
+}
+
+json_t *control_csi_volume(const struct control *control, const struct store *store,
+                           const char *claim_key, struct bytes node_name, struct error *error)
+{
+    char id[MODEL_VOLUME_ID_BYTES], key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
+    const struct store_object *pvc = store_object(store, claim_key);
+    const struct store_object *pv = pvc != NULL ? driver_volume_of(store, pvc) : NULL;
+    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    model_volume_id(volume, id);
+    const struct attachment *attachment = attachment_find(control, id);
+    if (pv == NULL || attachment == NULL || !attachment->is_ready) {
+        (void)error_set(error, ERROR_UNAVAILABLE, "%s",
+                        attachment != NULL && attachment->obstacle[0] != '\0'
+                            ? attachment->obstacle
+                            : "the volume is not attached to this node");
+        return NULL;
+    }
+    (void)snprintf(name, sizeof(name), "%.*s", (int)node_name.size_bytes,
+                   (const char *)node_name.data);
+    const struct store_object *object =
+        store_object(store, model_attachment_key(volume, name, key));
+    json_auto_t *status = object != NULL ? driver_read_status(store, object) : NULL;
+    const uint64_t size_bytes = driver_pending_expansion(store, pvc);
+    return json_pack("{s:s, s:O, s:O*, s:o*}", "name", strrchr(pv->key, '/') + 1, "spec",
+                     json_object_get(volume, "spec"), "publishContext",
+                     json_object_get(status, "attachmentMetadata"), "expandToBytes",
+                     size_bytes != 0 ? json_integer((json_int_t)size_bytes) : NULL);
+}

@@ -1,0 +1,51 @@
+/* storage.k8s.io/v1 CSIStorageCapacity: how much a StorageClass can still provision for some nodes.
+ */
+#include "kinds/common.h"
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    {.name = "nodeTopology", MODEL_OBJECT(model_schema_label_selector), .keep_zero = true},
+    {.name = "storageClassName",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_SUBDOMAIN,
+     .required = true,
+     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
+    {.name = "capacity", .type = MODEL_TYPE_QUANTITY, .keep_zero = true},
+    {.name = "maximumVolumeSize", .type = MODEL_TYPE_QUANTITY, .keep_zero = true},
+};
+static const struct model_schema_object schema = {"CSIStorageCapacity", fields, MODEL_COUNT(fields),
+                                                  NULL};
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char why[] = "create another object";
+    model_check_fixed(checker, before, after, "nodeTopology", MODEL_REASON_INVALID, why);
+    model_check_fixed(checker, before, after, "storageClassName", MODEL_REASON_INVALID, why);
+}
+
+static void fill_capacity(const json_t *object, struct model_cell *cell)
+{
+    buf_append_text(&cell->text, field_text(object, "capacity"));
+    if (cell->text.size_bytes == 0)
+        model_cell_unset(object, cell);
+}
+
+static const struct model_column columns[] = {
+    {"StorageClassName", "string", false, NULL, "storageClassName"},
+    {"Capacity", "string", false, fill_capacity, NULL},
+};
+
+const struct model_kind_info model_kind_csistoragecapacity = {
+    .kind = MODEL_KIND_CSISTORAGECAPACITY,
+    MODEL_GROUP_VERSION("storage.k8s.io", "v1"),
+    .name = "CSIStorageCapacity",
+    .plural = "csistoragecapacities",
+    .singular = "csistoragecapacity",
+    .namespaced = true,
+    .writable = true,
+    .affects_placement = true,
+    .check_update = check_update,
+    .allows_plain_finalizers = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

@@ -1,0 +1,37 @@
+/* storage.k8s.io/v1 VolumeAttributesClass: settings of a CSI volume that can change after it is
+ * provisioned. Only the driver's sidecars read it. */
+#include "kinds/common.h"
+
+static const struct model_schema_field fields[] = {
+    MODEL_FIELDS_BEGIN,
+    MODEL_FIELD_DRIVER("driverName"),
+    {.name = "parameters", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP, .required = true},
+};
+static const struct model_schema_object schema = {"VolumeAttributesClass", fields,
+                                                  MODEL_COUNT(fields), NULL};
+
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    static const char why[] = "create another class, and name it in the PVC";
+    model_check_fixed(checker, before, after, "driverName", MODEL_REASON_FORBIDDEN, why);
+    model_check_fixed(checker, before, after, "parameters", MODEL_REASON_FORBIDDEN, why);
+}
+
+static const struct model_column columns[] = {
+    {"DriverName", "string", false, NULL, "driverName"},
+    MODEL_COLUMN_AGE,
+};
+
+const struct model_kind_info model_kind_volumeattributesclass = {
+    .kind = MODEL_KIND_VOLUMEATTRIBUTESCLASS,
+    MODEL_GROUP_VERSION("storage.k8s.io", "v1"),
+    .name = "VolumeAttributesClass",
+    .plural = "volumeattributesclasses",
+    .singular = "volumeattributesclass",
+    .short_name = "vac",
+    .writable = true,
+    .check_update = check_update,
+    .allows_plain_finalizers = true,
+    .schema = &schema,
+    MODEL_LIST(columns),
+};

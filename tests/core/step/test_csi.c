@@ -1,0 +1,306 @@
+/* Tests where pods with the volumes of CSI drivers run, and what the sidecars are told. The `--csi`
+ * mode of the simulator covers faults. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "cluster.h"
+#include "effect/replica_task.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/object/volume_attachment.h"
+#include "model/object/volume_group.h"
+#include "model/validation/canonical.h"
+
+#define PEERS   3
+#define STORAGE "'apiVersion':'storage.k8s.io/v1',"
+#define CLAIMS  "persistentvolumeclaims/default"
+#define VOLUMES "persistentvolumes/"
+
+static struct cluster c;
+
+/* Applies a manifest that is written with single quotes. */
+__attribute__((format(printf, 2, 3))) static void put(const char *key, const char *format, ...)
+{
+    char text[2048], *body = NULL;
+    size_t size_bytes = 0;
+    struct error error = ERROR_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
+        *quote = '"';
+    json_auto_t *json = json_loads(text, 0, NULL);
+    ck_assert_msg(json != NULL && model_canonicalize(json, &body, &size_bytes, &error) == 0,
+                  "%s: %s", text, error.message);
+    (void)snprintf(text, sizeof(text), "%.*s", (int)size_bytes, body);
+    mem_free(body);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, text, CORE_ACK_LOCAL, 0);
+}
+
+static const char *key_of(const char *prefix, const char *name)
+{
+    static char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(key, sizeof(key), "%s/%s", prefix, name);
+    return key;
+}
+
+static const char *name_of(size_t peer)
+{
+    static char name[64];
+    struct core_member member;
+    ck_assert(core_member(c.peers[0].core, c.peers[peer].node, &member));
+    (void)snprintf(name, sizeof(name), "%.*s", (int)member.record->name.size_bytes,
+                   (const char *)member.record->name.data);
+    return name;
+}
+
+static void register_driver(size_t peer, int count_max)
+{
+    put(key_of("csinodes.storage.k8s.io/", name_of(peer)),
+        "{" STORAGE
+        "'kind':'CSINode','metadata':{'name':'%s'},'spec':{'drivers':[{'name':'a.example',"
+        "'nodeID':'a','allocatable':{'count':%d}}]}}",
+        name_of(peer), count_max);
+}
+
+static void put_driver(const char *fields)
+{
+    put("csidrivers.storage.k8s.io//a.example",
+        "{" STORAGE "'kind':'CSIDriver','metadata':{'name':'a.example'},'spec':{%s"
+        "'attachRequired':false}}",
+        fields);
+}
+
+static void put_claim(const char *name, const char *metadata)
+{
+    put(key_of(CLAIMS, name),
+        "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{%s'name':'%s','namespace':"
+        "'default'},'spec':{'accessModes':['ReadWriteOnce'],'storageClassName':'a','resources':{"
+        "'requests':{'storage':'1Gi'}}}}",
+        metadata, name);
+    cluster_run(&c, 500);
+}
+
+/* The volume has the PVC's name. */
+static void put_volume(const char *name, const char *handle, const char *uid)
+{
+    put(key_of(VOLUMES, name),
+        "{'apiVersion':'v1','kind':'PersistentVolume','metadata':{'name':'%s'},'spec':{'"
+        "accessModes'"
+        ":['ReadWriteOnce'],'capacity':{'storage':'1Gi'},'storageClassName':'a','claimRef':{"
+        "'namespace':'default','name':'%s','uid':'%s'},'csi':{'driver':'a.example','volumeHandle':"
+        "'%s'}}}",
+        name, name, uid, handle);
+    cluster_run(&c, 3000);
+}
+
+/* Runs one pod with the PVC `name`, on `node` unless that is "". */
+static void run_pod(const char *name, const char *node)
+{
+    put(key_of("deployments.apps/default", name),
+        "{'apiVersion':'apps/"
+        "v1','kind':'Deployment','metadata':{'name':'%s','namespace':'default'},"
+        "'spec':{'selector':{'matchLabels':{'app':'w'}},'template':{'metadata':{'labels':{'app':'w'"
+        "}"
+        "},'spec':{'nodeName':'%s','containers':[{'image':'w','name':'main'}],'volumes':[{'name':'"
+        "a'"
+        ",'persistentVolumeClaim':{'claimName':'%s'}}]}}}}",
+        name, node, name);
+    cluster_run(&c, 5000);
+}
+
+static uint64_t pods_on(size_t peer)
+{
+    return c.peers[peer].pods_started - c.peers[peer].pods_stopped;
+}
+
+static const char *annotation_of(const char *key, const char *name)
+{
+    static char text[256];
+    struct core_object object;
+    ck_assert(core_object(c.peers[1].core, key, &object));
+    json_auto_t *json = model_body_parse(object.body);
+    (void)snprintf(text, sizeof(text), "%s",
+                   json_text(json_object_get(field_at(json, "metadata.annotations"), name)));
+    return text;
+}
+
+#define SELECTED() annotation_of(CLAIMS "/a", MODEL_ANNOTATION_SELECTED_NODE)
+
+static void list_mounts(size_t peer, const char *volume)
+{
+    const struct volume_event event = {.kind = VOLUME_MOUNTS_LISTED,
+                                       .mounts = &(struct volume_mount){.volume = volume},
+                                       .mounts_count = volume != NULL};
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
+}
+
+static void delete_object(const char *key)
+{
+    (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 5000);
+}
+
+static void setup(void)
+{
+    cluster_init(&c, PEERS, 1000);
+    c.pods_run = c.has_hostname_labels = true;
+    for (size_t i = 0; i < PEERS; i++) {
+        cluster_start(&c, i);
+        list_mounts(i, NULL);
+    }
+    (void)cluster_agree(&c, 10000);
+    put_driver("");
+    put("storageclasses.storage.k8s.io//a",
+        "{" STORAGE "'kind':'StorageClass','metadata':{'name':'a'},'provisioner':'a.example',"
+        "'volumeBindingMode':'WaitForFirstConsumer'}");
+    put_claim("a", "");
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+START_TEST(a_pod_waits_for_the_driver_and_then_for_its_volume)
+{
+    run_pod("a", "");
+    ck_assert_str_eq(SELECTED(), "");
+    register_driver((size_t)_i, 9);
+    cluster_run(&c, 20000);
+    ck_assert_str_eq(SELECTED(), name_of((size_t)_i));
+    ck_assert_str_eq(annotation_of(CLAIMS "/a", MODEL_ANNOTATION_PROVISIONER), "a.example");
+    ck_assert_uint_eq(pods_on(0) + pods_on(1) + pods_on(2), 0);
+    put_volume("a", "a", "");
+    ck_assert_uint_eq(pods_on((size_t)_i), 1);
+}
+END_TEST
+
+START_TEST(a_node_needs_the_capacity_that_its_driver_reports)
+{
+    put_driver("'storageCapacity':true,");
+    for (size_t i = 0; i < PEERS; i++) {
+        register_driver(i, 9);
+        put(key_of("csistoragecapacities.storage.k8s.io/default", name_of(i)),
+            "{" STORAGE
+            "'kind':'CSIStorageCapacity','metadata':{'name':'%s','namespace':'default'},"
+            "'storageClassName':'a','capacity':'9Gi','maximumVolumeSize':'%s','nodeTopology':{"
+            "'matchLabels':{'kubernetes.io/hostname':'%s'}}}",
+            name_of(i), i == (size_t)_i ? "1Gi" : "1Mi", name_of(i));
+    }
+    cluster_run(&c, 500);
+    run_pod("a", "");
+    ck_assert_str_eq(SELECTED(), name_of((size_t)_i));
+}
+END_TEST
+
+START_TEST(a_provisioner_can_reject_the_selected_node)
+{
+    char first[256];
+    register_driver(0, 9);
+    register_driver(1, 9);
+    cluster_run(&c, 500);
+    run_pod("a", "");
+    (void)snprintf(first, sizeof(first), "%s", SELECTED());
+    put_claim("a", "'annotations':{'" MODEL_ANNOTATION_PROVISIONER "':'a.example'},");
+    cluster_run(&c, 5000);
+    ck_assert_str_ne(SELECTED(), "");
+    ck_assert_str_ne(SELECTED(), first);
+}
+END_TEST
+
+START_TEST(a_node_takes_no_more_volumes_than_its_driver_allows)
+{
+    register_driver(1, 1);
+    put_claim("b", "");
+    put_volume("a", "a", "");
+    put_volume("b", "b", "");
+    run_pod("a", "");
+    run_pod("b", "");
+    ck_assert_uint_eq(pods_on(1), 1);
+    delete_object("deployments.apps/default/a");
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(c.peers[1].pods_started, 2);
+}
+END_TEST
+
+/* The two PersistentVolumes name the same storage. */
+START_TEST(a_volume_stays_with_its_node_until_it_is_unmounted)
+{
+    register_driver(1, 9);
+    register_driver(2, 9);
+    put_claim("b", "");
+    put_volume("a", "same", "");
+    put_volume("b", "same", "");
+    run_pod("a", name_of(1));
+    list_mounts(1, "a");
+    run_pod("b", name_of(2));
+    delete_object("deployments.apps/default/a");
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(c.peers[1].pods_stopped, 1);
+    ck_assert_uint_eq(pods_on(2), 0);
+    list_mounts(1, NULL);
+    cluster_run(&c, 2000);
+    ck_assert_uint_eq(pods_on(2), 1);
+}
+END_TEST
+
+START_TEST(a_leaving_node_stops_its_pod_before_the_replacement_is_ready)
+{
+    register_driver(2, 9);
+    put_volume("a", "a", "");
+    run_pod("a", "");
+    register_driver(1, 9);
+    cluster_step(
+        &c, 2,
+        &(struct event){
+            .kind = EVENT_REQUEST,
+            .request = {.id = ++c.requests, .verb = CORE_LEAVE, .ack_timeout_ms = 600000}});
+    cluster_run(&c, 60000);
+    ck_assert_uint_eq(pods_on(1), 1);
+}
+END_TEST
+
+START_TEST(only_the_deletion_of_its_claim_releases_a_volume)
+{
+    put_volume("unknown", "b", "11111111-1111-4111-8111-111111111111");
+    register_driver(0, 9);
+    put_volume("a", "a", "");
+    delete_object(VOLUMES "/a");
+    ck_assert_str_eq(annotation_of(VOLUMES "/a", MODEL_ANNOTATION_RELEASED), "");
+    delete_object(CLAIMS "/a");
+    ck_assert(!cluster_has(&c, 1, VOLUMES "/a"));
+    put_claim("b", "");
+    put_volume("b", "b", "");
+    delete_object(CLAIMS "/b");
+    ck_assert_str_ne(annotation_of(VOLUMES "/b", MODEL_ANNOTATION_RELEASED), "");
+    ck_assert_str_eq(annotation_of(VOLUMES "/unknown", MODEL_ANNOTATION_RELEASED), "");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("step/csi");
+    TCase *tcase = tcase_create("csi");
+    tcase_set_timeout(tcase, 120);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, a_pod_waits_for_the_driver_and_then_for_its_volume, 0, 2);
+    tcase_add_loop_test(tcase, a_node_needs_the_capacity_that_its_driver_reports, 0, 2);
+    tcase_add_test(tcase, a_provisioner_can_reject_the_selected_node);
+    tcase_add_test(tcase, a_node_takes_no_more_volumes_than_its_driver_allows);
+    tcase_add_test(tcase, a_volume_stays_with_its_node_until_it_is_unmounted);
+    tcase_add_test(tcase, a_leaving_node_stops_its_pod_before_the_replacement_is_ready);
+    tcase_add_test(tcase, only_the_deletion_of_its_claim_releases_a_volume);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
