@@ -37,6 +37,7 @@ static const char usage[] =
     "  --slow              make disks and CPUs slow, and check that no pod with a lease stops\n"
     "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
+    "  --csi               run workloads whose volumes belong to CSI drivers\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
     "  --gangs             run gangs of several priorities, and make their ranks fail\n"
     "  --history           let clients race for a few objects, and check that no write is lost\n"
@@ -92,6 +93,7 @@ enum option_id {
     REPLICAS,
     SLOW,
     CRON_FORBIDS,
+    CSI,
     ON_DEMAND,
     GANGS,
     HISTORY,
@@ -121,6 +123,7 @@ static const struct option long_options[] = {
     {"slow", no_argument, NULL, SLOW},
     {"cron-runs", required_argument, NULL, CRON_RUNS},
     {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
+    {"csi", no_argument, NULL, CSI},
     {"on-demand", no_argument, NULL, ON_DEMAND},
     {"gangs", no_argument, NULL, GANGS},
     {"history", no_argument, NULL, HISTORY},
@@ -225,6 +228,7 @@ static bool *flag_of(struct command *command, int id)
         [LIAR] = &command->options.liar,
         [ADMISSION] = &command->options.admission,
         [RUN_ONCE] = &command->options.run_once,
+        [CSI] = &command->options.csi,
         [ON_DEMAND] = &command->options.on_demand,
         [GANGS] = &command->options.gangs,
         [REPLICAS] = &command->options.replicas,
@@ -301,6 +305,8 @@ static void print_replay(const struct sim_options *options)
         (void)fputs(" --replicas", stdout);
     if (options->slow)
         (void)fputs(" --slow", stdout);
+    if (options->csi)
+        (void)fputs(" --csi", stdout);
     if (options->on_demand)
         (void)fputs(" --on-demand", stdout);
     if (options->gangs)

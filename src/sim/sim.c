@@ -12,6 +12,7 @@
 #include "scenario/apps.h"
 #include "scenario/script.h"
 #include "scenario/stats.h"
+#include "workloads/csi.h"
 #include "workloads/gangs.h"
 
 /* Time allowed to converge after the last fault (invariants 10 and 18). It is enough for these
@@ -208,6 +209,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         replicas_run(sim);
     else if (options->history)
         history_run(sim);
+    else if (options->csi)
+        csi_run(sim);
     else if (options->on_demand)
         on_demand_run(sim);
     else if (options->gangs)

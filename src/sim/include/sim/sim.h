@@ -58,6 +58,7 @@ struct sim_options {
     bool admission;        /* An unreliable webhook mutates all pods. */
     bool replicas;         /* Users create only replicated volumes and their pods. */
     bool slow;             /* Pods with leases run on slow nodes, without other faults. */
+    bool csi;              /* The only workloads use the volumes of CSI drivers. */
     bool on_demand;        /* The only workload is a Deployment that scales to zero. */
     bool gangs;            /* Gangs compete with each other and with pods that stop slowly. */
     bool history;          /* Clients race for a few objects, and no pods run. */

@@ -1,0 +1,236 @@
+/* The `--csi` mode. Workloads use volumes of the drivers in csi_driver.c, first during random
+ * faults and then during one mishap at a time. Invariant 234: their pods run again after each, a
+ * volume grows on request, and deleting everything leaves no volume and no attachment. */
+#include "csi.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+
+#define CSI_SETTLE_MS (120000 + SIM_BACK_OFF_MS_MAX)
+/* Enough for the sidecars to elect another leader, and for the pod to start elsewhere. */
+#define CSI_OUTAGE_MS 50000
+#define CSI_NODES_MAX 64
+
+/* Only the volume's lease protects those of the Deployments. */
+static const struct csi_volume csi_volumes[CSI_VOLUMES_COUNT] = {
+    {"a", "deployments.apps/default/a", .needs_attacher = true},
+    {"b", "deployments.apps/default/b", .needs_attacher = false},
+    {"c", "deployments.apps/default/c", .needs_attacher = true, .is_shared = true},
+    {"v-d-0", "statefulsets.apps/default/d", .needs_attacher = true},
+};
+
+/* ---- Users */
+
+static void write_workload(struct csi *csi, const struct csi_volume *volume)
+{
+    struct sim_node *node = users_pick(csi->sim);
+    const bool is_set = volume->workload_key[0] == 's';
+    const char *name = strrchr(volume->workload_key, '/') + 1;
+    buf_auto_t text = BUF_INIT;
+    buf_printf(
+        &text,
+        "{apiVersion: apps/v1, kind: %s, metadata: {name: %s}, spec: {replicas: %d, selector: "
+        "{matchLabels: {app: %s}}, template: {metadata: {labels: {app: %s}}, spec: {"
+        "containers: [{name: c, image: 'i:%u'}]",
+        is_set ? "StatefulSet" : "Deployment", name, volume->is_shared ? 2 : 1, name, name,
+        ++csi->sim->pvc_users_count);
+    if (is_set)
+        buf_append_text(&text,
+                        "}}, volumeClaimTemplates: [{metadata: {name: v}, spec: {accessModes: "
+                        "[ReadWriteOnce], storageClassName: block, resources: {requests: "
+                        "{storage: 1Gi}}}}]}}");
+    else
+        buf_printf(&text,
+                   ", volumes: [{name: v, persistentVolumeClaim: {claimName: %s}}]}}, strategy: "
+                   "{type: Recreate}}}",
+                   name);
+    if (node != NULL)
+        request_write(csi->sim, node, CORE_APPLY, volume->workload_key, buf_text(&text));
+}
+
+static void write_storage_object(struct sim *sim, const struct model_kind_info *kind,
+                                 const char *name, const char *fields)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    buf_auto_t key = BUF_INIT, text = BUF_INIT;
+    buf_printf(&key, "%s%s", model_key_prefix(kind, kind->namespaced ? "default" : "", prefix),
+               name);
+    buf_printf(&text, "{apiVersion: %s, kind: %s, metadata: {name: %s}, %s}", kind->api_version,
+               kind->name, name, fields);
+    request_write(sim, &sim->nodes[0], CORE_APPLY, buf_text(&key), buf_text(&text));
+}
+
+static void install_drivers(struct sim *sim)
+{
+    char name[16];
+    write_storage_object(sim, &model_kind_csidriver, "file.example",
+                         "spec: {attachRequired: false}");
+    write_storage_object(sim, &model_kind_storageclass, "file", "provisioner: file.example");
+    write_storage_object(sim, &model_kind_storageclass, "block",
+                         "provisioner: block.example, volumeBindingMode: WaitForFirstConsumer, "
+                         "allowVolumeExpansion: true");
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        (void)snprintf(name, sizeof(name), "m%u", i);
+        write_storage_object(sim, &model_kind_csinode, name,
+                             "spec: {drivers: [{name: block.example, nodeID: a}, {name: "
+                             "file.example, nodeID: a}]}");
+    }
+}
+
+static void create_workloads(struct csi *csi)
+{
+    for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
+        const struct csi_volume *volume = &csi->volumes[i];
+        buf_auto_t spec = BUF_INIT;
+        buf_printf(
+            &spec,
+            "spec: {accessModes: [%s], storageClassName: %s, resources: {requests: {storage: "
+            "1Gi}}}",
+            volume->is_shared ? "ReadWriteMany" : "ReadWriteOnce",
+            volume->needs_attacher ? "block" : "file");
+        if (volume->workload_key[0] != 's')
+            write_storage_object(csi->sim, &model_kind_persistentvolumeclaim, volume->claim,
+                                 buf_text(&spec));
+        write_workload(csi, volume);
+    }
+}
+
+/* ---- Expectations */
+
+static bool await_csi(struct csi *csi, bool (*holds)(struct csi *csi), const char *failure)
+{
+    const uint64_t give_up_ms = csi->sim->now_ms + CSI_SETTLE_MS;
+    while (csi_run_for(csi, 1000) && !holds(csi))
+        if (csi->sim->now_ms > give_up_ms)
+            sim_break(csi->sim, "invariant 234: %s", failure);
+    return !csi->sim->result->broken;
+}
+
+static bool all_pods_run(struct csi *csi)
+{
+    for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++)
+        if (csi_nodes_with_pods(csi, &csi->volumes[i], true) == 0)
+            return false;
+    return true;
+}
+
+/* Also requires that no volume is attached where it is not used. */
+static bool is_calm(struct csi *csi)
+{
+    char reason[SIM_REASON_BYTES];
+    for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++)
+        if ((csi->volumes[i].attached & ~csi_nodes_with_pods(csi, &csi->volumes[i], true)) != 0)
+            return false;
+    return all_pods_run(csi) && csi->sim->now_ms < csi->renewed_ms + 1000 &&
+           check_quiet(csi->sim, reason);
+}
+
+static bool has_grown(struct csi *csi)
+{
+    static const char path[] = "/api/v1/namespaces/default/persistentvolumeclaims";
+    json_auto_t *pvc =
+        csi_call(csi, "PATCH", path, "a", "{'spec':{'resources':{'requests':{'storage':'2Gi'}}}}");
+    bool is_expanded = false;
+    if (strcmp(field_text(pvc, "status.capacity.storage"), "2Gi") != 0)
+        return false;
+    for (uint32_t i = 0; i < csi->sim->options.nodes; i++)
+        is_expanded = is_expanded || csi->mounters[i].expanded_bytes[0] != 0;
+    if (!is_expanded || field_at(pvc, "status.conditions") != NULL)
+        sim_break(csi->sim, "invariant 234: a PVC shows its new size before it is expanded");
+    return true;
+}
+
+/* Deletes the workloads and their PVCs, again if a request fails. */
+static bool is_cleaned_up(struct csi *csi)
+{
+    bool is_gone = true;
+    csi->are_claims_deleted = true;
+    for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
+        struct core_object object;
+        struct sim_node *node = &csi->sim->nodes[0];
+        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s",
+                       csi->volumes[i].claim);
+        if (core_object(node->core, csi->volumes[i].workload_key, &object))
+            request_delete(csi->sim, node, csi->volumes[i].workload_key);
+        else if (core_object(node->core, key, &object))
+            request_delete(csi->sim, node, key);
+        is_gone = is_gone && csi->volumes[i].name[0] == '\0';
+    }
+    return is_gone;
+}
+
+/* ---- Faults */
+
+static bool run_csi_faults(struct csi *csi)
+{
+    struct sim *sim = csi->sim;
+    const uint64_t end_ms = sim->now_ms + sim->options.duration_ms;
+    if (sim->options.faults != 0)
+        sim_schedule(sim, &(struct sim_event){.kind = SIM_FAULT, .at_ms = sim->now_ms});
+    while (sim->now_ms < end_ms && csi_run_for(csi, prng_below(&csi->prng, 8000)))
+        write_workload(csi, &csi->volumes[prng_below(&csi->prng, CSI_VOLUMES_COUNT)]);
+    faults_end(sim);
+    /* The voters may lack a majority after disks were lost. */
+    return csi_run_for(csi, 5000) && !durability_lost_disks(sim) &&
+           await_csi(csi, is_calm, "the volumes do not settle after the faults");
+}
+
+enum csi_mishap { CSI_PARTITION, CSI_HIDDEN_ATTACHMENT, CSI_POWER, CSI_CRASH, CSI_MISHAPS_COUNT };
+
+/* Strikes the node that uses the volume. */
+static bool check_mishap(struct csi *csi, enum csi_mishap mishap, const struct csi_volume *volume)
+{
+    struct sim *sim = csi->sim;
+    struct sim_node *node = &sim->nodes[__builtin_ctzll(csi_nodes_with_pods(csi, volume, true))];
+    sim_trace(sim, "mishap %d strikes m%u", mishap, node->index);
+    if (mishap == CSI_PARTITION)
+        sim->side[node->index] = 1;
+    else if (mishap == CSI_POWER)
+        node_power_off(sim, node);
+    else if (mishap == CSI_CRASH)
+        node_kill_agent(sim, node);
+    csi->hides_attachment = mishap == CSI_HIDDEN_ATTACHMENT;
+    if (csi->hides_attachment) /* The pod's successor needs a new VolumeAttachment. */
+        write_workload(csi, volume);
+    if (!csi_run_for(csi, CSI_OUTAGE_MS) ||
+        !await_csi(csi, all_pods_run, "a pod does not move to another node with its volume"))
+        return false;
+    csi->hides_attachment = false;
+    fault_heal(sim);
+    node->powered = true;
+    node_boot(sim, node);
+    return await_csi(csi, is_calm, "the volumes do not settle after a node has returned");
+}
+
+void csi_run(struct sim *sim)
+{
+    struct csi csi = {.sim = sim,
+                      .mounters = MEM_NEW_ARRAY(struct csi_mounter, sim->options.nodes),
+                      .connected_since_ms = MEM_NEW_ARRAY(uint64_t, sim->options.nodes)};
+    memcpy(csi.volumes, csi_volumes, sizeof(csi_volumes));
+    prng_seed(&csi.prng, hash64_pair(sim->options.seed, 234));
+    if (sim->options.nodes > CSI_NODES_MAX)
+        sim_break(sim, "--csi supports at most %d nodes", CSI_NODES_MAX);
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        node_boot(sim, &sim->nodes[i]);
+    if (sim_await_quiet(sim, "after the start"))
+        install_drivers(sim);
+    if (sim_await_quiet(sim, "after the drivers were installed"))
+        create_workloads(&csi);
+    bool holds =
+        await_csi(&csi, all_pods_run, "a pod does not get its volume") && run_csi_faults(&csi);
+    for (int mishap = 0; mishap < CSI_MISHAPS_COUNT && holds && sim->options.nodes > 2; mishap++)
+        holds = check_mishap(&csi, (enum csi_mishap)mishap,
+                             &csi.volumes[mishap == CSI_HIDDEN_ATTACHMENT
+                                              ? 0
+                                              : prng_below(&csi.prng, CSI_VOLUMES_COUNT)]);
+    if (holds && await_csi(&csi, has_grown, "a volume does not grow"))
+        (void)await_csi(&csi, is_cleaned_up, "a volume outlives its PVC");
+    mem_free(csi.mounters);
+    mem_free(csi.connected_since_ms);
+}
