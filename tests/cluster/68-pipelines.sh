@@ -8,12 +8,12 @@ case_a_pipeline_deploys_what_is_good_enough() {
     expect_match "its steps" "test +Succeeded .*accuracy=1.00.*deploy +Succeeded" \
         "$(machine_exec m2 shoal pipeline run prices --name good --wait | tr '\n' ' ')"
     await_replication
-    expect_match "what was deployed" "^price = 3.0[0-9]* \* size \+ " "$(machine_exec m3 shoal logs job/good-deploy)"
+    expect_match "what was deployed" "^price = 3.0[0-9]* \* size \+ " "$(final_log m3 job/good-deploy)"
     expect_match "a step that has not changed" "train +Succeeded .*\(reused from good\) .*test +Succeeded" \
         "$(machine_exec m4 shoal pipeline run prices --set least=2 --name bad --wait | tr '\n' ' ')"
     await_replication
     expect_match "the runs" "bad +prices +Succeeded .*good +prices +Succeeded" "$(machine_exec m3 shoal get pipelineruns)"
-    expect_match "the logs of all steps" "good-train.*good-deploy.*price = " "$(machine_exec m3 shoal logs pipelinerun/good)"
+    expect_match "the logs of all steps" "good-train.*good-deploy.*price = " "$(final_log m3 pipelinerun/good)"
     expect_match "not good enough" "deploy +Skipped" "$(machine_exec m5 shoal describe pipelinerun bad)"
     expect_match "refused" "no parameter 'last'; did you mean 'least'" "$(machine_exec m1 shoal pipeline run prices --set last=2 2>&1 || true)"
     expect_match "columns" "bad +prices +Succeeded +3/3 .*good +prices +Succeeded +3/3 " \
@@ -52,7 +52,7 @@ spec:
 YAML
     machine_exec m2 shoal pipeline run search --name one --wait
     await_replication
-    expect_equal "the best" "x=2 z=7" "$(machine_exec m3 shoal logs job/one-use)"
+    expect_equal "the best" "x=2 z=7" "$(final_log m3 job/one-use)"
     expect_match "each result" "score=4 x=3 z=5" "$(machine_exec m4 shoal describe pipelinerun one)"
     machine_exec m1 shoal delete pipeline search
     then_clean
@@ -65,7 +65,7 @@ case_a_pipeline_hands_on_files() {
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/examples/files.yaml"
     expect_match "its steps" "show +Succeeded" "$(machine_exec m2 shoal pipeline run words --name one --wait | tr '\n' ' ')"
     await_replication
-    expect_match "what the last one saw" "hills sea 5 the .*read-only" "$(machine_exec m3 shoal logs job/one-show | xargs)"
+    expect_match "what the last one saw" "hills sea 5 the .*read-only" "$(final_log m3 job/one-show | xargs)"
     digest=$(machine_exec m4 shoal get pipelinerun one -o 'jsonpath={.status.steps[0].outputs.files}')
     expect_match "the digest of its files" "^sha256:" "$digest"
     _files_are_private "$digest"
