@@ -56,6 +56,8 @@ long rollout_find_revision(struct client *client, const struct model_kind_info *
 {
     struct error ignored = ERROR_INIT;
     json_auto_t *all = NULL;
+    if (kind->revisions == NULL)
+        return 0;
     (void)resource_list(client, kind->revisions, namespace_name, &all, &ignored);
     json_auto_t *revisions = revisions_of(all, workload);
     const json_t *newest = json_array_get(revisions, json_array_size(revisions) - 1);
