@@ -43,7 +43,9 @@ static bool check_dependencies(const struct up *up, struct up_service *service, 
         if (other->stage != UP_FAILED)
             return false;
         failed = other;
-        if (dependency->required) {
+        /* Many migration tools reject a schema that is newer than their own. */
+        if (dependency->required &&
+            !(up->is_rollback && dependency->condition == COMPOSE_COMPLETED)) {
             warn(up, service, "was left as it is, because", other);
             service->stage = UP_FAILED;
             return false;
@@ -204,9 +206,9 @@ int up_start(struct up *up, struct error *error)
         if (up->services[i].stage == UP_APPLIED)
             result = up_apply_routes(up, &up->services[i], error);
     if (result == 0 && list_stage(up, UP_FAILED, &failed) > 0)
-        result =
-            error_set(error, ERROR_UNAVAILABLE,
-                      "not ready: %s; fix the cause, and run `shoal up` again", buf_text(&failed));
+        result = error_set(error, ERROR_UNAVAILABLE, "not ready: %s; %s", buf_text(&failed),
+                           up->is_rollback ? "the services that are shown as ready were rolled back"
+                                           : "fix the cause, and run `shoal up` again");
     json_decref(start.pods);
     return result;
 }
