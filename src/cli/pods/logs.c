@@ -195,7 +195,8 @@ static int show_many(struct cli *cli, struct client *client, const struct cli_ar
 static int show(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
                 struct logs_selection *selection, const char *query, struct error *error)
 {
-    if (wants_history(arguments))
+    /* Only the history knows which pods came from the Jobs of a CronJob. */
+    if (wants_history(arguments) || (selection->kind != NULL && selection->kind->has_indirect_pods))
         return logs_select_history(client, selection, query, cli->io.err, error) < 0
                    ? -1
                    : show_many(cli, client, arguments, selection, query, error);
