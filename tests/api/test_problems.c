@@ -188,6 +188,18 @@ START_TEST(an_ingress_without_ready_pods_names_the_cause)
 }
 END_TEST
 
+START_TEST(the_name_of_a_compose_service_needs_no_pods)
+{
+    again("POST", "/api/v1/namespaces/default/services",
+          "{\"metadata\":{\"name\":\"migrate\",\"annotations\":{\"shoal.dev/all-ports\":\"true\"}},"
+          "\"spec\":{\"selector\":{\"app\":\"migrate\"}}}",
+          201);
+    again("POST", "/api/v1/namespaces/default/services", SERVICE, 201);
+    (void)expect_problem("namespace/default/service/web/NoEndpoints");
+    ck_assert_uint_eq(items_count(), 1);
+}
+END_TEST
+
 START_TEST(the_clients_of_a_workload_that_lost_its_node_follow_from_that_node)
 {
     rig.pods_become = &crashing;
@@ -597,6 +609,7 @@ int main(void)
     tcase_add_test(tcase, a_healthy_cluster_has_no_problems);
     tcase_add_test(tcase, failing_pods_are_one_problem_of_their_workload);
     tcase_add_test(tcase, replicas_that_fit_nowhere_are_grouped_by_reason);
+    tcase_add_test(tcase, the_name_of_a_compose_service_needs_no_pods);
     tcase_add_test(tcase, the_clients_of_a_workload_that_lost_its_node_follow_from_that_node);
     tcase_add_test(tcase, a_failed_job_is_a_problem);
     tcase_add_test(tcase, an_ingress_without_ready_pods_names_the_cause);

@@ -8,6 +8,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "scan.h"
+#include "service/service.h"
 
 static const struct problem_type ingress_degraded = {"IngressDegraded", PROBLEM_SEVERITY_ERROR,
                                                      HOLD_LONG_S, HINT_INGRESS_SETTING};
@@ -82,6 +83,15 @@ void diagnose_ingress(struct problem_scan *scan, const struct core_object *objec
     ingress_faults_fini(&faults);
 }
 
+/* Every Compose service has such a Service, also one that has finished or runs on a schedule. */
+static bool is_only_a_name(const struct problem_scan *scan, const struct finding *base)
+{
+    const struct service *service =
+        services_find(core_services(scan->api->host.core), base->namespace_name, base->name);
+    return service != NULL && service->spec != NULL && service->spec->all_ports &&
+           service->spec->ports_count == 0;
+}
+
 void diagnose_service(struct problem_scan *scan, const struct core_object *object,
                       struct finding base)
 {
@@ -102,7 +112,8 @@ void diagnose_service(struct problem_scan *scan, const struct core_object *objec
         base.type = is_idle ? &no_endpoints : &service_degraded;
         base.message = field_text(condition, "message");
         /* Missing endpoints may be intentional, or another problem may explain them. */
-        if (!is_idle || workload_problem(scan, base.namespace_name) == NULL)
+        if (!is_idle ||
+            (workload_problem(scan, base.namespace_name) == NULL && !is_only_a_name(scan, &base)))
             scan_add(scan, &base);
     }
 }
