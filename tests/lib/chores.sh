@@ -8,13 +8,6 @@ CHORES=(change-value roll-back undo-rollout rotate-secret explain-crash read-old
 
 # ---- The user
 
-# user_shell SCRIPT: runs it on m4, without a terminal.
-user_shell() {
-    machine_exec m4 setpriv --reuid 1000 --regid 65534 --clear-groups env -i -C "$home" HOME="$home" \
-        PATH="$home/.local/bin:/usr/bin" CURL_CA_BUNDLE="$dir/roots.pem" RELEASE=http://releases.example.com/release \
-        AWS_ACCESS_KEY_ID=shoal AWS_SECRET_ACCESS_KEY=secret-access-key bash -eo pipefail -c "$1" </dev/null
-}
-
 # follow GUIDE START [PLACEHOLDER=VALUE]...: runs a command of docs/GUIDE (see guide_command) in the project's directory.
 # follow_on MACHINE GUIDE START...: runs it as root on that machine, in the shared directory.
 follow() {
@@ -73,16 +66,6 @@ node_names() { user_shell 'shoal get nodes -o json' | jq -r '.items[].metadata.n
 database_node() { user_shell 'shoal get pvc data -o jsonpath={.status.shoal.node}'; }
 node_without_database() { node_names | grep -vx "$(database_node)" | sed -n 1p; }
 _status_matches() { [[ $(user_shell 'shoal status') =~ $1 ]]; }
-
-# replace_machine NAME: installs an empty machine with the same name and address.
-replace_machine() {
-    ! machine_is_on "$1" || machine_power_off "$1"
-    _machine_wait_gone "$1"
-    rm -rf -- "$(machine_dir "$1")/disk"
-    machine_power_on "$1"
-    use_name_server "$1"
-    sshd_start "$1"
-}
 
 # A node that is listed as Ready may still be unable to serve objects or to run pods.
 expect_joined() {
@@ -293,11 +276,7 @@ undo_mistake() {
 }
 
 chore_restore_backup() {
-    mkdir -p "$dir/s3/backups"
-    cp -- "$SHOAL_CACHE/backup-tools/bin/rclone" "$dir/"
-    machine_spawn m5 s3 "$dir/rclone" serve s3 --addr :9000 --auth-key shoal,secret-access-key "$dir/s3"
-    resolve s3.example.com m5
-    expect_soon 60 "the S3 server listens" user_shell 'curl -s http://s3.example.com:9000/'
+    start_object_store
     follow how-to/backup.md 'head -c 24'
     follow how-to/backup.md 'shoal backup configure s3:' https://s3.example.com=http://s3.example.com:9000
     follow how-to/backup.md 'shoal backup run'
