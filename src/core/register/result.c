@@ -44,6 +44,9 @@ static void put_unavailable(const struct registers *registers, const struct oper
         (void)snprintf(
             text, TEXT_BYTES, "node %016llx, the only lease voter, is not responding; %s. %s",
             (unsigned long long)roster->voters[0], after, single_voter_advice(registers));
+    else if (operation->responses_max > roster->voters_count / 2 && roster->next_count == 0)
+        (void)snprintf(text, TEXT_BYTES, "a concurrent change or a slow voter got in the way; %s",
+                       after);
     else
         (void)snprintf(
             text, TEXT_BYTES, "%u of %zu voters responded, but a majority of %zu is required%s; %s",

@@ -35,6 +35,24 @@ START_TEST(compare_and_set_requires_the_current_version)
 }
 END_TEST
 
+START_TEST(a_majority_that_has_responded_is_not_reported_missing)
+{
+    struct group *group = group_new(3, 3);
+    group->nodes[1].slow_disk = group->nodes[2].cut = true;
+    group_submit(group, 0,
+                 (struct register_request){
+                     .verb = REGISTER_WRITE, .key = text_bytes("r/a"), .body = text_bytes("one")});
+    group_run(group, 1);
+    group_sync(group, 1); /* The promise arrives, but the acceptance does not. */
+    group_run(group, 1);
+    group->nodes[1].cut = true;
+    group_run(group, 60000);
+    ck_outcome(group->result.outcome, REGISTER_UNKNOWN);
+    ck_assert_ptr_nonnull(strstr(group->text, "a slow voter got in the way; the change may"));
+    group_free(group);
+}
+END_TEST
+
 START_TEST(operations_require_a_majority)
 {
     struct group *group = group_new(3, 3);
@@ -692,6 +710,7 @@ int main(void)
     tcase_add_test(tcase, a_separately_created_cluster_is_reported);
     tcase_add_test(tcase, every_node_reads_what_one_wrote);
     tcase_add_test(tcase, compare_and_set_requires_the_current_version);
+    tcase_add_test(tcase, a_majority_that_has_responded_is_not_reported_missing);
     tcase_add_test(tcase, operations_require_a_majority);
     tcase_add_test(tcase, two_nodes_have_one_voter_and_errors_suggest_a_fix);
     tcase_add_test(tcase, no_response_before_the_write_is_on_disk);
