@@ -234,6 +234,7 @@ def HTTPRouteServiceTypes():
 
 @case
 def HTTPRouteMultipleGateways():
+    """Upstream's case expects "v3" at the second Gateway. In Shoal, as in Traefik, both Gateways have the same addresses."""
     apply(gateway("main"), gateway("other"), route("both", rule("v1", match("/both")), parents=[parent("main"), parent("other")]),
           route("first", rule("v2")), route("second", rule("v3"), parents=[parent("other")]))
     each_responds({"/both": "v1", "/": "v2"})
