@@ -98,6 +98,10 @@ START_TEST(pod_lifecycle_is_recorded)
     ck_assert_str_eq(last_message(), "readiness probe failed: 503");
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=source%3Ddefault-scheduler"), "Scheduled");
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=source%3Dkubelet,type%3DWarning"), "Unhealthy");
+    container.ready = true;
+    container.message = text_of("Liveness probe warning: Probe terminated redirects");
+    rig_report(&rig, &report);
+    ck_assert_str_eq(reasons(EVENTS "?fieldSelector=type%3DWarning"), "Unhealthy ProbeWarning");
 }
 END_TEST
 

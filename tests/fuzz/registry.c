@@ -10,8 +10,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "challenge.h"
-#include "http/url.h"
 #include "http1/response.h"
+#include "http1/url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/pod_rules.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -107,6 +108,9 @@ static void note_container(struct fact_scan *fact_scan,
     if (container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready &&
         string_has_prefix(message, MODEL_UNMOUNTED_VOLUME_PREFIX))
         note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
+    else if (container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready &&
+             strstr(message, POD_PROBE_WARNING) != NULL)
+        note(fact_scan, true, "ProbeWarning", container->started_wall_ms, "%s", message);
     if (container->state == WIRE_CONTAINER_STATE_TERMINATED && container->exit_code != 0)
         note(fact_scan, true, "Failed", container->started_wall_ms,
              "Container %s exited with code %lld%s%s", name, (long long)container->exit_code,

@@ -4,7 +4,7 @@
 #define SHOAL_HTTP_PROXY_H
 
 #include "base/error.h"
-#include "http/url.h"
+#include "http1/url.h"
 
 #define PROXY_AUTHORIZATION_BYTES_MAX 1024
 

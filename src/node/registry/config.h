@@ -17,7 +17,7 @@
 #include "base/error.h"
 #include "credentials.h"
 #include "http/tls.h"
-#include "http/url.h"
+#include "http1/url.h"
 #include "registry/registry.h"
 
 #define CONFIG_ENDPOINTS_MAX 8

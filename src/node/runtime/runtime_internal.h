@@ -77,6 +77,9 @@ struct action_run;
 
 enum probe_kind { PROBE_STARTUP, PROBE_READINESS, PROBE_LIVENESS, PROBE_KINDS };
 
+/* Maximum size of a probe result in the pod status, which is sent to every peer. */
+#define PROBE_MESSAGE_BYTES_MAX 160
+
 struct probe_state {
     struct managed_container *container;
     enum probe_kind kind;
@@ -109,6 +112,7 @@ struct managed_container {
     uint64_t stop_deadline_ms; /* In event loop time. */
     struct action_run *hook;   /* The postStart or preStop hook in flight. */
     struct probe_state probes[PROBE_KINDS];
+    char probe_warning[PROBE_MESSAGE_BYTES_MAX]; /* The first one of this run, or "". */
     bool startup_passed;
     bool ready;
     struct meter meter;
@@ -372,7 +376,8 @@ void adopt_link(struct runtime *runtime);
 /* exec/action.c: runs the handlers of probes and lifecycle hooks. */
 struct action_result {
     bool success;
-    int exit_code; /* Exec only; -1 if the command did not complete. */
+    int exit_code;   /* Exec only; -1 if the command did not complete. */
+    int http_status; /* HTTP only; 0 if there was no final response. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
 };
 typedef void action_done_fn(void *user, const struct action_result *result);

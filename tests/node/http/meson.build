@@ -1,6 +1,3 @@
-test('node/http/url',
-  executable('test_http_url', 'test_url.c', dependencies: [http_dep, check_dep], c_args: gnu_source),
-  suite: 'unit', timeout: 60)
 test('node/http/proxy',
   executable('test_http_proxy', 'test_proxy.c', dependencies: [http_dep, http_private_dep, check_dep], c_args: gnu_source),
   suite: 'unit', timeout: 60)

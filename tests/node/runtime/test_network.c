@@ -65,7 +65,7 @@ static void wait_ready(unsigned number)
     rig_wait(&rig, is_ready, &number, "ready");
 }
 
-#define SERVER "mkdir -p /www; echo page > /www/index.html; exec httpd -f -p 8080 -h /www"
+#define SERVER "mkdir -p /www/empty; echo page > /www/index.html; exec httpd -f -p 8080 -h /www"
 
 static void make_probe(struct runtime_probe *probe, enum runtime_action_kind kind)
 {
@@ -544,6 +544,7 @@ static const struct {
     bool tls;
 } broken[] = {
     {"/missing", RUNTIME_ACTION_HTTP, 8080, "HTTP status 404", false},
+    {"/empty", RUNTIME_ACTION_HTTP, 8080, "HTTP status 404", false}, /* After a redirect. */
     {"/", RUNTIME_ACTION_HTTP, 9999, "connection refused", false},
     {NULL, RUNTIME_ACTION_TCP, 9999, "connection refused", false},
     {NULL, RUNTIME_ACTION_HTTP, 7777, "not HTTP", false},
@@ -620,6 +621,52 @@ START_TEST(a_probe_reaches_what_its_pod_reaches)
         ck_assert_ptr_nonnull(
             strstr(rig_pod(&rig, 1)->containers[0].last.message, "connection refused"));
     }
+    close(fd);
+}
+END_TEST
+
+/* A script that the server runs for /cgi-bin/to?LOCATION. It redirects to itself without one. */
+#define REDIRECTOR                                                                                 \
+    "mkdir -p /www/cgi-bin; printf '%s\\n' '#!/bin/sh' 'printf \"Status: 302 "                     \
+    "Found\\r\\nLocation: "                                                                        \
+    "%s\\r\\n\\r\\nFound\" \"${QUERY_STRING:-to}\"' >/www/cgi-bin/to; busybox chmod +x "           \
+    "/www/cgi-bin/to; "
+
+static const struct {
+    const char *path, *message;
+    bool passes;
+} redirects[] = {
+    {"/cgi-bin/to?../index.html", "", true},
+    {"/cgi-bin/to?http://192.0.2.1/",
+     "Readiness probe warning: Probe terminated redirects, Response body: Found", true},
+    {"/cgi-bin/to?//127.0.0.1:9999/", "readiness probe failed: connection refused", false},
+    {"/cgi-bin/to", "readiness probe failed: stopped after 10 redirects", false},
+};
+
+static bool shows_redirect(struct rig *r, void *user)
+{
+    const int i = *(int *)user;
+    return rig_pod(r, 1)->status.ready == redirects[i].passes &&
+           strcmp(rig_pod(r, 1)->containers[0].message, redirects[i].message) == 0;
+}
+
+/* The host listens on port 9999, which a redirect must not reach. */
+START_TEST(probes_follow_redirects)
+{
+    struct rig_spec spec;
+    int fd = listen_on_loopback(9999);
+    rig_script(&rig, &spec, 1, REDIRECTOR SERVER);
+    make_probe(&spec.containers[0].startup_probe, RUNTIME_ACTION_TCP);
+    spec.containers[0].startup_probe.failure_threshold = 1000000;
+    spec.containers[0].readiness_probe =
+        (struct runtime_probe){.action = {.kind = RUNTIME_ACTION_HTTP,
+                                          .host = "127.0.0.1",
+                                          .port = 8080,
+                                          .path = redirects[_i].path},
+                               .period_ms = 50,
+                               .timeout_ms = RIG_WAIT_MS};
+    rig_start(&rig, &spec);
+    rig_wait(&rig, shows_redirect, &_i, redirects[_i].path);
     close(fd);
 }
 END_TEST
@@ -804,6 +851,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_startup_probe_delays_the_others);
     tcase_add_loop_test(c, probe_failures_have_a_reason, 0, COUNT(broken));
     tcase_add_loop_test(c, a_probe_reaches_what_its_pod_reaches, 0, COUNT(loopbacks));
+    tcase_add_loop_test(c, probes_follow_redirects, 0, COUNT(redirects));
     tcase_add_test(c, a_hanging_exec_probe_is_killed);
     tcase_add_test(c, hooks_run_in_the_container);
     tcase_add_test(c, a_failed_post_start_kills_the_container);

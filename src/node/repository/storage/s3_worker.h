@@ -3,7 +3,7 @@
 #ifndef SHOAL_REPOSITORY_S3_WORKER_H
 #define SHOAL_REPOSITORY_S3_WORKER_H
 
-#include "http/url.h"
+#include "http1/url.h"
 #include "repository/storage.h"
 #include "worker/worker.h"
 

@@ -33,7 +33,8 @@ void action_free(struct action_run *run)
 
 static void finish(struct action_run *run, bool success, int exit_code, const char *message)
 {
-    struct action_result result = {.success = success, .exit_code = exit_code};
+    struct action_result result = {
+        .success = success, .exit_code = exit_code, .http_status = run->http_status};
     action_done_fn *done = run->done;
     void *user = run->user;
     snprintf(result.message, sizeof(result.message), "%s", message);

@@ -23,6 +23,7 @@ struct action_run {
     bool exec_preparing;   /* The worker thread is using this struct; exec_prepared() frees it. */
     bool cancelled;        /* Canceled while `exec_preparing` was set. */
     struct socket_run *socket; /* May be NULL. */
+    int http_status;           /* For `struct action_result`. */
     struct error failure;      /* A start error that has not been reported yet. */
     enum runtime_copy copy;    /* Used only by exec sessions. */
     /* `streams.wanted` is set for interactive sessions (session.c). */

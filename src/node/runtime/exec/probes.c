@@ -2,14 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/utf8.h"
 #include "runtime_internal.h"
 
 #define PERIOD_MS_DEFAULT  10000
 #define TIMEOUT_MS_DEFAULT 1000
 #define FAILURES_DEFAULT   3
 #define FROZEN_RETRY_MS    100
-/* Maximum size of a probe result in the pod status, which is sent to every peer. */
-#define RESPONSE_BYTES_MAX 160
 /* Minimum time between two reports of a failure that differ only in the command's output. */
 #define OUTPUT_REFRESH_MS 30000
 
@@ -96,7 +95,7 @@ static void begin_service(struct managed_container *container)
 static void report_failure(struct probe_state *probe, const char *response)
 {
     struct managed_container *container = probe->container;
-    char text[RESPONSE_BYTES_MAX];
+    char text[PROBE_MESSAGE_BYTES_MAX];
     int chars =
         snprintf(text, sizeof(text),
                  "%s probe failed: ", probe->kind == PROBE_STARTUP ? "startup" : "readiness");
@@ -112,6 +111,22 @@ static void report_failure(struct probe_state *probe, const char *response)
     managed_pod_mark_dirty(container->pod);
 }
 
+/* Records that a probe passed on a redirect that it did not follow. */
+static void report_redirect(const struct probe_state *probe, const char *body)
+{
+    static const char *const names[PROBE_KINDS] = {[PROBE_STARTUP] = "Startup",
+                                                   [PROBE_READINESS] = "Readiness",
+                                                   [PROBE_LIVENESS] = "Liveness"};
+    struct managed_container *container = probe->container;
+    if (container->probe_warning[0] != 0)
+        return;
+    (void)snprintf(container->probe_warning, sizeof(container->probe_warning),
+                   "%s" POD_PROBE_WARNING "Probe terminated redirects, Response body: %.*s",
+                   names[probe->kind], (int)strcspn(body, "\r\n"), body);
+    utf8_repair(container->probe_warning);
+    managed_pod_mark_dirty(container->pod);
+}
+
 static void on_round_done(void *user, const struct action_result *result)
 {
     struct probe_state *probe = user;
@@ -120,6 +135,8 @@ static void on_round_done(void *user, const struct action_result *result)
     probe->round = NULL;
     if (result->success) {
         probe->wants_retries = false;
+        if (result->http_status >= 300)
+            report_redirect(probe, result->message);
     } else if (probe->began_ms < probe->due_ms) {
         schedule(probe);
         return;
@@ -179,7 +196,8 @@ static void on_post_start_done(void *user, const struct action_result *result)
 {
     struct managed_container *container = user;
     container->hook = NULL;
-    if (!result->success)
+    /* As under the kubelet, any HTTP status will do. */
+    if (!result->success && result->http_status == 0)
         stop_after_failure(container, container->pod->spec.grace_ms, "postStart hook",
                            result->message);
 }
@@ -187,6 +205,7 @@ static void on_post_start_done(void *user, const struct action_result *result)
 void probes_start(struct managed_container *container, bool fresh)
 {
     const struct runtime_container *spec = container_spec(container);
+    container->probe_warning[0] = 0;
     for (int kind = 0; kind < PROBE_KINDS; kind++) {
         struct probe_state *probe = &container->probes[kind];
         probe->container = container;

@@ -126,7 +126,9 @@ static void fill_container(const struct managed_container *container,
         status->started_wall_ms = container->started_wall_ms;
         status->started = container->startup_passed;
         status->ready = container->ready && !managed_pod_is_terminating(container->pod);
-        snprintf(status->message, sizeof(status->message), "%s", container->message);
+        snprintf(status->message, sizeof(status->message), "%s",
+                 status->ready && container->message[0] == 0 ? container->probe_warning
+                                                             : container->message);
         return;
     case CONTAINER_DONE:
         if (record->has_last) {

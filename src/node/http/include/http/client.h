@@ -20,7 +20,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "http/tls.h"
-#include "http/url.h"
+#include "http1/url.h"
 
 #define HTTP_CANCEL_MS 200
 

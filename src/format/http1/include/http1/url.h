@@ -1,7 +1,7 @@
 /* Parses and resolves HTTP URLs (RFC 3986, RFC 9110 4.2), as far as a client needs. It does no
  * I/O. */
-#ifndef SHOAL_HTTP_URL_H
-#define SHOAL_HTTP_URL_H
+#ifndef SHOAL_HTTP1_URL_H
+#define SHOAL_HTTP1_URL_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "http/url.h"
+#include "http1/url.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -132,6 +132,27 @@ static bool has_scheme(const char *text)
     return i > 0 && text[i] == ':';
 }
 
+/* Removes the segments "." and ".." from the path of a target (RFC 3986 5.2.4). */
+static void remove_dot_segments(char *target)
+{
+    const char *in = target;
+    char *out = target;
+    while (*in == '/') {
+        const size_t size_bytes = 1 + strcspn(in + 1, "/?");
+        const bool is_dots = size_bytes > 1 && strncmp(in, "/..", size_bytes) == 0;
+        if (!is_dots) {
+            memmove(out, in, size_bytes);
+            out += size_bytes;
+        }
+        while (is_dots && size_bytes == 3 && out > target && *--out != '/') {
+        }
+        in += size_bytes;
+        if (is_dots && *in != '/')
+            *out++ = '/';
+    }
+    memmove(out, in, strlen(in) + 1);
+}
+
 int http_url_resolve(const struct http_url *base, const char *reference, struct http_url *ret_url,
                      struct error *error)
 {
@@ -151,6 +172,7 @@ int http_url_resolve(const struct http_url *base, const char *reference, struct 
         while (reference[0] != '?' && path_bytes > 1 && base->target[path_bytes - 1] != '/')
             path_bytes--;
         result = set_target(&url, base->target, path_bytes, reference, error);
+        remove_dot_segments(url.target);
     }
     if (result == 0)
         *ret_url = url;

@@ -1,10 +1,10 @@
 /* Tests the parsing of URLs from users and servers. */
-#include "http/url.h"
+#include "http1/url.h"
 
 #include <check.h>
 #include <string.h>
 
-#include "http/client.h"
+#include "base/address_scope.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -123,7 +123,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("node/http/url");
+    Suite *suite = suite_create("format/http1/url");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, urls_are_parsed, 0, COUNT(good));
     tcase_add_loop_test(tcase, invalid_urls_are_rejected, 0, COUNT(bad));
