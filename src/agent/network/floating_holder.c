@@ -9,10 +9,13 @@
 #include "floating.h"
 #include "model/decode/address_pool.h"
 #include "os/file.h"
+#include "pool/pool.h"
 #include "state/problems.h"
 
 /* Packets to read at once: enough for a response to the probe for every address. */
 #define PACKETS_MAX (2 * MODEL_POOL_ADDRESSES_MAX)
+/* An address that was not renewed for this long may have expired. */
+#define EXPIRY_MS_MIN (ACD_LIFETIME_S * 1000 * 3 / 4)
 
 /* An address that this node holds or wants. */
 struct candidate {
@@ -21,7 +24,8 @@ struct candidate {
     enum acd_goal goal;
     struct acd acd;
     bool is_in_conflict;
-    bool failed; /* The last attempt to add it failed. */
+    bool failed;                   /* The last attempt to add it failed. */
+    boot_ms_t lasts_until_boot_ms; /* The kernel certainly has it until then. */
 };
 
 struct floating_holder {
@@ -36,6 +40,8 @@ struct floating_holder {
     int arp_fd; /* -1 until there is a link. */
     uv_poll_t poll;
     struct error arp_error, address_error;
+    bool has_gained; /* The host has gained an address since the last `capture_flows` began. */
+    bool is_capturing;
 };
 
 static struct candidate *find(const struct floating_holder *holder, uint32_t ip)
@@ -57,21 +63,60 @@ static struct candidate *add(struct floating_holder *holder, uint32_t ip,
 
 /* ---- Actions */
 
+static void capture_flows(struct floating_holder *holder);
+
+static void run_capture(void *context)
+{
+    const struct floating_holder *holder = context;
+    podnet_capture_flows(holder->agent->podnet);
+}
+
+static void on_captured(void *context)
+{
+    struct floating_holder *holder = context;
+    holder->is_capturing = false;
+    capture_flows(holder);
+}
+
+/* Clients keep sending to a node while it lacks the address. The kernel would never translate those
+ * UDP flows, because it decides at their first packet. */
+static void capture_flows(struct floating_holder *holder)
+{
+    if (!holder->has_gained || holder->is_capturing)
+        return;
+    holder->has_gained = false;
+    holder->is_capturing = true;
+    pool_submit(holder->agent->loop, POOL_NETWORK, run_capture, on_captured, holder);
+}
+
+static void add_address(struct floating_holder *holder, struct candidate *candidate)
+{
+    struct error error = ERROR_INIT;
+    const boot_ms_t before_boot_ms = agent_now().boot_ms;
+    candidate->failed = podnet_hold_address(holder->agent->podnet, candidate->link.index,
+                                            candidate->ip, ACD_LIFETIME_S, &error) < 0;
+    if (candidate->failed) {
+        holder->address_error = error;
+        return;
+    }
+    holder->has_gained |= agent_now().boot_ms >= candidate->lasts_until_boot_ms;
+    candidate->lasts_until_boot_ms = before_boot_ms + EXPIRY_MS_MIN;
+}
+
 static void perform(struct floating_holder *holder, struct candidate *candidate, bool was_held,
                     unsigned int actions)
 {
     struct podnet *podnet = holder->agent->podnet;
-    struct error error = ERROR_INIT, ignored = ERROR_INIT;
+    struct error ignored = ERROR_INIT;
     char text[MODEL_IPV4_TEXT_BYTES];
     const uint32_t ip = candidate->ip;
     if (actions & ACD_ADD)
-        candidate->failed =
-            podnet_hold_address(podnet, candidate->link.index, ip, ACD_LIFETIME_S, &error) < 0;
+        add_address(holder, candidate);
     /* An address that cannot be removed expires. */
-    if (actions & ACD_REMOVE)
+    if (actions & ACD_REMOVE) {
         (void)podnet_drop_address(podnet, candidate->link.index, ip, &ignored);
-    if (error.code != ERROR_NONE)
-        holder->address_error = error;
+        candidate->lasts_until_boot_ms = 0;
+    }
     /* A probe that was not sent proves nothing, so start over. Announcements are repeated. */
     if ((actions & ACD_PROBE) && arp_probe(holder->arp_fd, &candidate->link, ip, &ignored) < 0 &&
         !candidate->acd.is_held)
@@ -233,6 +278,7 @@ void holder_run(struct floating_holder *holder)
         holder->candidates[kept_count++] = *candidate;
     }
     holder->candidates_count = kept_count;
+    capture_flows(holder);
     if (!failed)
         holder->address_error = ERROR_INIT;
     agent_failure(holder->agent, "FloatingAddressFailure", "cannot hold a floating address",
@@ -316,6 +362,7 @@ void holder_close(struct floating_holder *holder, bool (*keeps)(void *context, u
             agent_warn("%s", error.message);
     }
     holder->candidates_count = 0;
+    holder->has_gained = false;
     uv_close((uv_handle_t *)&holder->timer, NULL);
     if (holder->arp_fd >= 0)
         uv_close((uv_handle_t *)&holder->poll, NULL);

@@ -99,67 +99,107 @@ static bool is_local_address(uint32_t ip)
     return fd >= 0 && bind(fd, (const struct sockaddr *)&at, sizeof(at)) == 0;
 }
 
+/* ---- Stale flows */
+
+/* A conntrack entry. Without DNAT, the backend is the destination. */
+struct flow {
+    uint8_t protocol;
+    uint32_t from, to;
+    uint16_t port;
+    struct podnet_backend backend;
+    uint32_t status; /* IPS_* */
+};
+
+struct flow_query {
+    struct podnet *podnet;
+    bool (*selects)(const struct flow_query *query, const struct flow *flow);
+    const struct frontend *frontend; /* For `is_stale`. */
+};
+
+static bool is_local_pod(const struct podnet *podnet, uint32_t ip)
+{
+    return (ip ^ podnet->network) >> (32 - podnet->prefix_bits) == 0;
+}
+
 /* Returns true for flows to a pod's host port, including flows that reached the host itself before
  * the port was published. Returns false for flows to external servers. */
-static bool is_published(const struct podnet *podnet, struct nlattr *original, struct nlattr *reply)
+static bool is_published(const struct flow_query *query, const struct flow *flow)
 {
-    uint32_t to = address_in(original, CTA_IP_V4_DST);
-    uint32_t reply_source = address_in(reply, CTA_IP_V4_SRC);
-    if (to == reply_source)
-        return is_local_address(to);
-    return reply_source >> (32 - podnet->prefix_bits) ==
-           podnet->network >> (32 - podnet->prefix_bits);
+    return flow->to == flow->backend.ip ? is_local_address(flow->to)
+                                        : is_local_pod(query->podnet, flow->backend.ip);
+}
+
+/* Returns true if the UDP flow is addressed to the frontend. */
+static bool is_for(const struct podnet *podnet, const struct frontend *frontend,
+                   const struct flow *flow)
+{
+    if (frontend->protocol != PODNET_ALL_PORTS &&
+        (frontend->protocol != IPPROTO_UDP || frontend->port != flow->port))
+        return false;
+    return frontend->ip != 0 ? flow->to == frontend->ip
+                             : podnet_is_frontend_address(podnet, flow->to, flow->port) &&
+                                   is_local_address(flow->to);
 }
 
 /* Returns true if the flow has no backend, or its backend was removed or changed its port. */
-static bool is_stale(const struct podnet *podnet, const struct frontend *frontend,
-                     struct nlattr *original, struct nlattr *reply)
+static bool is_stale(const struct flow_query *query, const struct flow *flow)
 {
-    uint32_t to = address_in(original, CTA_IP_V4_DST);
-    uint32_t reply_source = address_in(reply, CTA_IP_V4_SRC);
-    uint16_t port = port_in(reply, CTA_PROTO_SRC_PORT);
-    if (frontend->ip != 0
-            ? to != frontend->ip
-            : !podnet_is_frontend_address(podnet, to, frontend->port) || !is_local_address(to))
+    const struct frontend *frontend = query->frontend;
+    if (!is_for(query->podnet, frontend, flow))
         return false;
     for (uint32_t i = 0; i < frontend->buckets_count; i++)
-        if (frontend->buckets[i].ip == reply_source &&
-            (frontend->protocol == PODNET_ALL_PORTS || frontend->buckets[i].port == port))
+        if (frontend->buckets[i].ip == flow->backend.ip &&
+            (frontend->protocol == PODNET_ALL_PORTS ||
+             frontend->buckets[i].port == flow->backend.port))
             return false;
     return true;
 }
 
 /* Returns true for a flow to a cluster IP that was neither translated nor answered. */
-static bool is_unanswered(const struct podnet *podnet, struct nlmsghdr *header,
-                          struct nlattr *original)
+static bool is_unanswered(const struct flow_query *query, const struct flow *flow)
 {
-    struct nlattr *status = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_STATUS);
-    return status != NULL && (ntohl(nla_get_u32(status)) & UNANSWERED_MASK) == 0 &&
-           podnet_is_cluster_ip(podnet, address_in(original, CTA_IP_V4_DST));
+    return (flow->status & UNANSWERED_MASK) == 0 && podnet_is_cluster_ip(query->podnet, flow->to);
 }
 
-/* Selects the stale flows of `frontend`, or else unanswered ones, or else those of a host port. */
-struct flow_query {
-    struct podnet *podnet;
-    const struct frontend *frontend;
-    bool unanswered;
-};
+/* Returns true for a UDP flow that was not translated, although a new one would be. */
+static bool is_missed(const struct flow_query *query, const struct flow *flow)
+{
+    const struct podnet *podnet = query->podnet;
+    bool has_port = false;
+    if (flow->protocol != IPPROTO_UDP || (flow->status & IPS_DST_NAT) != 0 ||
+        !(podnet_is_in_service_range(podnet, flow->to) || is_local_address(flow->to)))
+        return false;
+    for (size_t i = 0; i < podnet->frontends_count && !has_port; i++)
+        has_port = is_for(podnet, &podnet->frontends[i], flow);
+    for (size_t i = 0; i < podnet->published_count && !has_port; i++)
+        has_port = podnet->published[i].port.protocol == IPPROTO_UDP &&
+                   podnet->published[i].port.host.port == flow->port;
+    return has_port;
+}
 
 static void forget_flow(void *context, struct nlmsghdr *header)
 {
-    const struct flow_query query = *(struct flow_query *)context;
-    struct podnet *podnet = query.podnet;
+    const struct flow_query *query = context;
     struct nlattr *original = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_ORIG);
     struct nlattr *reply = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_REPLY);
-    if (original == NULL ||
-        !(query.frontend != NULL ? is_stale(podnet, query.frontend, original, reply)
-          : query.unanswered     ? is_unanswered(podnet, header, original)
-                                 : is_published(podnet, original, reply)))
+    struct nlattr *status = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_STATUS);
+    struct nlattr *protocol = nested_in(nested_in(original, CTA_TUPLE_PROTO), CTA_PROTO_NUM);
+    if (status == NULL || protocol == NULL)
+        return;
+    const struct flow flow = {
+        .protocol = nla_get_u8(protocol),
+        .from = address_in(original, CTA_IP_V4_SRC),
+        .to = address_in(original, CTA_IP_V4_DST),
+        .port = port_in(original, CTA_PROTO_DST_PORT),
+        .backend = {address_in(reply, CTA_IP_V4_SRC), port_in(reply, CTA_PROTO_SRC_PORT)},
+        .status = ntohl(nla_get_u32(status))};
+    if (!query->selects(query, &flow))
         return;
     struct nl_msg *message = new_message(IPCTNL_MSG_CT_DELETE, 0);
     ASSERT(nla_put(message, CTA_TUPLE_ORIG | NLA_F_NESTED, nla_len(original), nla_data(original)) ==
            0);
-    (void)nl_send_auto(podnet->flows_socket, message);
+    /* Unlike nl_send_auto(), this requests no acknowledgment. Those would overflow the socket. */
+    (void)nl_send(query->podnet->flows_socket, message);
     nlmsg_free(message);
 }
 
@@ -171,24 +211,13 @@ static bool read_flows(struct nl_sock *socket,
     _Alignas(struct nlmsghdr) uint8_t response[DUMP_BYTES_MAX];
     ssize_t size_bytes = recv(nl_socket_get_fd(socket), response, sizeof(response), MSG_DONTWAIT);
     if (size_bytes <= 0)
-        return size_bytes < 0 && errno == EINTR;
+        return size_bytes < 0 && (errno == EINTR || errno == ENOBUFS);
     int rest_bytes = (int)size_bytes;
     for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)response;
          nlmsg_ok(header, rest_bytes); header = nlmsg_next(header, &rest_bytes))
         if (NFNL_SUBSYS_ID(header->nlmsg_type) == NFNL_SUBSYS_CTNETLINK)
             visit(context, header);
     return true;
-}
-
-static void forget(struct podnet *podnet, uint16_t port, const struct frontend *frontend)
-{
-    uint32_t ip = frontend != NULL ? frontend->ip : 0;
-    if (podnet->flows_socket == NULL || request_flows(podnet->flows_socket, ip, port) < 0)
-        return;
-    /* No need to poll: each read makes the kernel queue the next part of the dump. */
-    while (read_flows(podnet->flows_socket, forget_flow,
-                      &(struct flow_query){.podnet = podnet, .frontend = frontend})) {
-    }
 }
 
 /* Requests the flows whose status has these `bits` within `mask`. Kernels before 5.15 ignore the
@@ -203,24 +232,39 @@ static int request_by_status(struct nl_sock *socket, uint32_t bits, uint32_t mas
     return code;
 }
 
+/* Deletes the selected flows of the dump that was just requested. */
+static void forget(struct flow_query query)
+{
+    /* No need to poll: each read makes the kernel queue the next part of the dump. */
+    while (read_flows(query.podnet->flows_socket, forget_flow, &query)) {
+    }
+}
+
 void podnet_forget_unanswered_flows(struct podnet *podnet)
 {
-    struct flow_query query = {.podnet = podnet, .unanswered = true};
-    if (podnet->flows_socket == NULL ||
-        request_by_status(podnet->flows_socket, 0, UNANSWERED_MASK) < 0)
-        return;
-    while (read_flows(podnet->flows_socket, forget_flow, &query)) {
-    }
+    if (podnet->flows_socket != NULL &&
+        request_by_status(podnet->flows_socket, 0, UNANSWERED_MASK) >= 0)
+        forget((struct flow_query){.podnet = podnet, .selects = is_unanswered});
+}
+
+void podnet_forget_missed_flows(struct podnet *podnet)
+{
+    if (podnet->flows_socket != NULL &&
+        request_by_status(podnet->flows_socket, 0, IPS_DST_NAT) >= 0)
+        forget((struct flow_query){.podnet = podnet, .selects = is_missed});
 }
 
 void podnet_forget_flows(struct podnet *podnet, uint16_t port)
 {
-    forget(podnet, port, NULL);
+    if (podnet->flows_socket != NULL && request_flows(podnet->flows_socket, 0, port) >= 0)
+        forget((struct flow_query){.podnet = podnet, .selects = is_published});
 }
 
 void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *frontend)
 {
-    forget(podnet, frontend->port, frontend);
+    if (podnet->flows_socket != NULL &&
+        request_flows(podnet->flows_socket, frontend->ip, frontend->port) >= 0)
+        forget((struct flow_query){.podnet = podnet, .selects = is_stale, .frontend = frontend});
 }
 
 /* ---- Active connections */

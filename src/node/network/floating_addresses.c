@@ -83,6 +83,13 @@ int podnet_hold_address(struct podnet *podnet, int index, uint32_t ip, uint32_t 
     return code < 0 ? podnet_nl_error(error, code, "cannot add address %s", text) : 0;
 }
 
+void podnet_capture_flows(struct podnet *podnet)
+{
+    pthread_mutex_lock(&podnet->lock);
+    podnet_forget_missed_flows(podnet);
+    pthread_mutex_unlock(&podnet->lock);
+}
+
 int podnet_drop_address(struct podnet *podnet, int index, uint32_t ip, struct error *error)
 {
     char text[16];

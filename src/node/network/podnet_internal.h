@@ -242,6 +242,10 @@ void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *
  * destination became a cluster IP. The next retransmission then reaches the Service. */
 void podnet_forget_unanswered_flows(struct podnet *podnet);
 
+/* Deletes the entries of UDP flows that began while their destination was not translated, because
+ * the host lacked the address or the rules. */
+void podnet_forget_missed_flows(struct podnet *podnet);
+
 /* ---- service_routes.c */
 bool podnet_is_in_service_range(const struct podnet *podnet, uint32_t ip);
 bool podnet_has_frontend_at(const struct frontend *frontends, size_t count, uint32_t ip);

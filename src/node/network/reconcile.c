@@ -323,6 +323,8 @@ int podnet_repair(struct podnet *podnet, struct error *error)
     for (size_t i = 0; i < podnet->endpoints_count && result == 0; i++)
         if (podnet->endpoints[i].dirty)
             result = repair_endpoint(podnet, (enum path_kind)i, error);
+    const bool rewrites = (podnet->rules_dirty && podnet->synced) ||
+                          (podnet->frontends_dirty && podnet->frontends_synced);
     if (podnet->rules_dirty && podnet->synced && result == 0)
         result = podnet_write_rules(podnet, error);
     podnet->rules_dirty &= result < 0;
@@ -331,6 +333,8 @@ int podnet_repair(struct podnet *podnet, struct error *error)
     podnet->frontends_dirty &= result < 0;
     if (podnet->service_routes_dirty && podnet->frontends_synced && result == 0)
         result = podnet_write_service_routes(podnet, error);
+    if (rewrites)
+        podnet_forget_missed_flows(podnet);
     return result == 0 ? podnet_repair_peers(podnet, error) : result;
 }
 
@@ -373,6 +377,7 @@ int podnet_sync_all(struct podnet *podnet, struct error *error)
         return -1;
     int result = podnet_write_rules(podnet, error);
     podnet->synced = result == 0;
+    podnet_forget_missed_flows(podnet);
     podnet->unsupported = result < 0 && error->code == ERROR_UNSUPPORTED;
     return result;
 }

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "netns.h"
+#include "network/floating_addresses.h"
 #include "network/holding.h"
 
 #define VIRTUAL_IP 0x0a600001u /* 10.96.0.1 */
@@ -424,6 +425,89 @@ START_TEST(udp_clients_follow_backend_changes)
 }
 END_TEST
 
+static void drain(int listener)
+{
+    char byte;
+    while (recv(listener, &byte, 1, MSG_DONTWAIT) == 1) {
+    }
+}
+
+/* The flows fill several parts of the kernel's dump. */
+START_TEST(many_udp_clients_follow_a_backend_change)
+{
+    struct fixture fixture;
+    int clients[900];
+    set_up(&fixture, SOCK_DGRAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    frontend.protocol = IPPROTO_UDP;
+    set(&fixture, 1, &frontend);
+    for (size_t i = 0; i < 900; i++) {
+        clients[i] = netns_client(fixture.client, &fixture.virtual_address, 8000);
+        ck_assert_int_eq(send(clients[i], "x", 1, 0), 1);
+    }
+    frontend.backends = &fixture.backends[1];
+    set(&fixture, 1, &frontend);
+    for (size_t i = 0; i < 900; i++) {
+        expect_datagram(clients[i], fixture.listeners[1]);
+        drain(fixture.listeners[1]);
+    }
+    tear_down(&fixture);
+}
+END_TEST
+
+static const struct {
+    uint32_t ip; /* Of the frontend. */
+    bool is_host_port;
+} gained[] = {{0xc000020a, false}, {0, false}, {0, true}};
+
+/* The client sends through the node, which forwards the flow until it has the address. */
+START_TEST(udp_clients_follow_a_floating_address)
+{
+    static const struct podnet_port port = {
+        .host = {.port = 8000}, .pod_port = 80, .protocol = IPPROTO_UDP};
+    struct fixture fixture;
+    struct error error = ERROR_INIT;
+    struct address pod;
+    const struct address floating = address_of(0xc000020a);
+    set_up(&fixture, SOCK_DGRAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    frontend.ip = gained[_i].ip;
+    frontend.protocol = IPPROTO_UDP;
+    if (gained[_i].is_host_port) {
+        const int netns = netns_new();
+        netns_attach(fixture.network, netns, 9, &port, 1, &pod);
+        fixture.listeners[0] = netns_listen(netns, &pod, SOCK_DGRAM, 80);
+    } else {
+        set(&fixture, 1, &frontend);
+    }
+    int client = netns_client(fixture.client, &floating, 8000);
+    ck_assert_int_eq(send(client, "x", 1, 0), 1);
+    ck_assert_int_eq(podnet_hold_address(fixture.network, 1, 0xc000020a, 600, &error), 0);
+    podnet_capture_flows(fixture.network);
+    expect_datagram(client, fixture.listeners[0]);
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(udp_clients_resume_when_removed_rules_are_restored)
+{
+    struct fixture fixture;
+    struct error error = ERROR_INIT;
+    struct podnet_changes changes;
+    set_up(&fixture, SOCK_DGRAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    frontend.ip = 0;
+    frontend.protocol = IPPROTO_UDP;
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(system("nft delete table ip shoal0-services"), 0);
+    int client = netns_client(fixture.world, &fixture.node_address, 8000);
+    ck_assert_int_eq(send(client, "x", 1, 0), 1);
+    ck_assert_msg(podnet_reconcile(fixture.network, &changes, &error) == 0, "%s", error.message);
+    expect_datagram(client, fixture.listeners[0]);
+    tear_down(&fixture);
+}
+END_TEST
+
 static struct podnet_frontend all_ports(struct fixture *fixture, size_t backends_count)
 {
     struct podnet_frontend frontend = virtual_port(fixture, backends_count);
@@ -699,6 +783,9 @@ int main(void)
     tcase_add_test(tcase, the_previous_table_stays_until_the_new_agent_is_ready);
     tcase_add_test(tcase, removed_rules_are_restored);
     tcase_add_test(tcase, udp_clients_follow_backend_changes);
+    tcase_add_test(tcase, many_udp_clients_follow_a_backend_change);
+    tcase_add_loop_test(tcase, udp_clients_follow_a_floating_address, 0, 3);
+    tcase_add_test(tcase, udp_clients_resume_when_removed_rules_are_restored);
     tcase_add_test(tcase, all_ports_are_open_only_to_the_node_and_its_pods);
     tcase_add_test(tcase, udp_clients_of_all_ports_follow_backend_changes);
     tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);

@@ -2,7 +2,8 @@
  * when to use these functions. Addresses are IPv4, in host byte order.
  *
  * Unlike the rest of the module, the functions that take a `struct podnet` do not wait for its
- * lock. Only one thread may call them, except for `podnet_read_host`. */
+ * lock. Only one thread may call them, except for `podnet_read_host`. `podnet_capture_flows` is
+ * like the rest of the module. */
 #ifndef SHOAL_NETWORK_FLOATING_ADDRESSES_H
 #define SHOAL_NETWORK_FLOATING_ADDRESSES_H
 
@@ -36,6 +37,9 @@ void podnet_host_fini(struct podnet_host *host); /* Accepts a zeroed struct. */
  * not outlive an agent that is killed or hangs. */
 int podnet_hold_address(struct podnet *podnet, int index, uint32_t ip, uint32_t lifetime_s,
                         struct error *error);
+/* Call after the host has gained an address. Makes the UDP flows that it has already seen for that
+ * address reach their frontend or host port. Walks the kernel's connection table. */
+void podnet_capture_flows(struct podnet *podnet);
 /* Succeeds if the address or the interface is gone. */
 int podnet_drop_address(struct podnet *podnet, int index, uint32_t ip, struct error *error);
 
