@@ -14,6 +14,10 @@
 #define CORE_FEATURE_COPIED_FILES 13
 /* Leases are extended in the voters' memory (proto/registers.md 5.5). */
 #define CORE_FEATURE_LEASE_EXTENSIONS 13
+/* The loadBalancerSourceRanges of Services (docs/adr/0241). */
+#define CORE_FEATURE_SOURCE_RANGES 13
+/* Services that share a floating address (docs/adr/0241). */
+#define CORE_FEATURE_SHARED_ADDRESSES 13
 /* Every node reports the connections to Services that scale to zero (docs/adr/0203). */
 #define CORE_FEATURE_WAKING_CONNECTIONS 13
 /* The annotation auth-url of Ingresses (docs/adr/0215). */

@@ -2,7 +2,9 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "client.h"
+#include "service/service.h"
 #include "shoal/floating.h"
 
 #define POOLS    "/apis/shoal.dev/v1/addresspools"
@@ -139,6 +141,111 @@ START_TEST(a_draining_node_is_unhealthy_but_holds_as_a_last_resort)
 }
 END_TEST
 
+static void add_old_node(void)
+{
+    buf_auto_t payload = BUF_INIT;
+    const struct wire_member old = {.node = 0x77,
+                                    .generation = 1,
+                                    .name = {(const uint8_t *)"old", 3},
+                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+                                    .schema = 12};
+    wire_put_member(&payload, &old);
+    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
+}
+
+#define SOURCES(list)     "\"loadBalancerSourceRanges\":[" list "],"
+#define OLD_SOURCES(text) "\"annotations\":{\"" MODEL_ANNOTATION_SOURCE_RANGES "\":\"" text "\"},"
+
+/* Expects that Service "a" has `count` sources, or that it accepts all clients if that is -1. */
+static void expect_sources(const char *body, int count)
+{
+    expect("PUT", SERVICES "/a", body, 200, "");
+    ck_assert_ptr_null(strstr(response.head, "not enforced"));
+    const struct model_service *spec = services_find(core_services(rig.core), "default", "a")->spec;
+    ck_assert_int_eq(spec->restricts_sources ? (int)spec->sources_count : -1, count);
+}
+
+START_TEST(source_ranges_are_validated_and_fail_closed)
+{
+    expect("POST", SERVICES, SERVICE("a", "", SOURCES("\"10.0.0.1\"")), 422, "must be a CIDR");
+    expect("POST", SERVICES, SERVICE("a", OLD_SOURCES("10.0.0.0/8,"), ""), 422, "must be a CIDR");
+    expect("POST", SERVICES,
+           "{\"metadata\":{\"name\":\"a\"},\"spec\":{" SOURCES(
+               "\"10.0.0.0/8\"") "\"ports\":[{\"port\":1}]}}",
+           422, "only when type is LoadBalancer");
+    expect("POST", SERVICES, SERVICE("a", "", SOURCES("\"::/0\"")), 201, "blocks all clients");
+    expect_sources(SERVICE("a", "", SOURCES("\"::/0\"")), 0);
+    expect_sources(SERVICE("a", "", SOURCES("\" 10.0.0.0/8\",\"10.0.0.1/8 \",\"10.0.0.0/9\"")), 2);
+    expect_sources(SERVICE("a", "", SOURCES("\"10.0.0.0/8\",\"0.0.0.0/0\"")), -1);
+    expect_sources(SERVICE("a", OLD_SOURCES("0.0.0.0/0"), SOURCES("\"10.0.0.0/8\"")), 1);
+    expect_sources(SERVICE("a", OLD_SOURCES(" "), ""), -1);
+    expect_sources(SERVICE("a", OLD_SOURCES("10.0.0.0/8, 192.0.2.1/32"), ""), 2);
+    add_old_node();
+    expect("PUT", SERVICES "/a?dryRun=All",
+           SERVICE("a", OLD_SOURCES("10.0.0.0/8, 192.0.2.1/32"), ""), 200, "OlderAgent");
+    expect("PUT", SERVICES "/a?dryRun=All", SERVICE("a", OLD_SOURCES("10.0.0.0/8"), ""), 422,
+           "finish the upgrade");
+    expect("POST", SERVICES, SERVICE("b", "", SOURCES("\"10.0.0.0/8\"")), 422,
+           "finish the upgrade");
+}
+END_TEST
+
+#define SHARING(name, annotations, port)                                                           \
+    "{\"metadata\":{\"name\":\"" name "\",\"annotations\":{" annotations "}},\"spec\":{"           \
+    "\"type\":\"LoadBalancer\",\"ports\":[{\"targetPort\":0,\"port\":" #port "}]}}"
+#define KEY         "\"metallb.io/allow-shared-ip\":\"k\""
+#define OLD_KEY     "\"metallb.universe.tf/allow-shared-ip\":\"k\""
+#define METALLB(ip) "\"metallb.io/loadBalancerIPs\":\"" ip "\""
+#define HAS(last)   "\"ip\":\"192.0.2." #last "\""
+
+START_TEST(annotations_request_an_address)
+{
+    expect("POST", POOLS, POOL("a", RANGE("192.0.2.8/29")), 201, "");
+    expect("POST", SERVICES, SHARING("a", METALLB("192.0.2.7"), 1), 422,
+           "loadBalancerIPs]: 192.0.2.7 is not in");
+    expect("POST", SERVICES, SHARING("a", METALLB("fd00::1"), 1), 422, "not an IPv4 address");
+    expect("POST", SERVICES, SHARING("a", METALLB("fd00::1, 192.0.2.8"), 1), 201, HAS(8));
+    ck_assert_ptr_nonnull(strstr(response.head, "ignored: every address but 192.0.2.8"));
+    expect("PUT", SERVICES "/a",
+           SHARING("a", "\"metallb.universe.tf/loadBalancerIPs\":\"192.0.2.9\"", 1), 200, HAS(9));
+    expect("PUT", SERVICES "/a",
+           SERVICE("a", "\"annotations\":{\"kube-vip.io/loadbalancerIPs\":\"192.0.2.10\"},",
+                   REQUEST("192.0.2.10")),
+           200, HAS(10));
+    ck_assert_ptr_null(strstr(response.head, "Warning"));
+}
+END_TEST
+
+START_TEST(services_of_one_namespace_share_an_address)
+{
+    static const char others[] = "/api/v1/namespaces/kube-public/services";
+    expect("POST", POOLS, POOL("a", RANGE("192.0.2.8")), 201, "");
+    expect("POST", SERVICES, SHARING("a", KEY "," METALLB("192.0.2.8"), 1), 201, HAS(8));
+    expect("POST", POOLS, POOL("b", RANGE("192.0.2.9")), 201, "");
+    expect("POST", SERVICES, SHARING("b", METALLB("192.0.2.8"), 2), 422, "allow-shared-ip");
+    expect("POST", SERVICES, SHARING("b", KEY "," METALLB("192.0.2.8"), 1), 422, "same ports");
+    expect("POST", others, SHARING("a", KEY "," METALLB("192.0.2.8"), 2), 422, "another namespace");
+    expect("POST", others, SHARING("a", KEY ",\"shoal.dev/floating-address\":\"192.0.2.8\"", 2),
+           201, HAS(9));
+    expect("POST", others,
+           SHARING("b", METALLB("192.0.2.8") ",\"shoal.dev/floating-address\":\"x\"", 2), 422, "");
+    expect("POST", SERVICES, SHARING("b", OLD_KEY, 2), 201, HAS(8));
+    expect("GET", POOLS "/a", NULL, 200, ", default/");
+    /* An update of either Service neither evicts the other nor moves the Service unasked. */
+    expect("PUT", SERVICES "/a", SHARING("a", KEY "," METALLB("192.0.2.8"), 2), 422, "same ports");
+    expect("PUT", SERVICES "/a", SHARING("a", METALLB("192.0.2.8"), 1), 422, "allow-shared-ip");
+    expect("POST", POOLS, POOL("c", RANGE("192.0.2.10")), 201, "");
+    expect("PUT", SERVICES "/b", SHARING("b", "", 2), 422, "allow-shared-ip");
+    expect("PUT", SERVICES "/b", SHARING("b", KEY, 3), 200, HAS(8));
+    expect("PUT", SERVICES "/b", SHARING("b", "\"shoal.dev/floating-address\":\"auto\"", 2), 200,
+           HAS(10));
+    add_old_node();
+    expect("POST", SERVICES, SHARING("c", KEY "," METALLB("192.0.2.8"), 3), 422, "newer agent");
+    expect("PUT", SERVICES "/a?dryRun=All", SHARING("a", KEY "," METALLB("192.0.2.8"), 2), 200,
+           HAS(8));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/floating");
@@ -150,6 +257,9 @@ int main(void)
     tcase_add_test(tcase, an_allocated_address_is_stable);
     tcase_add_test(tcase, conditions_explain_an_address_without_a_holder);
     tcase_add_test(tcase, a_draining_node_is_unhealthy_but_holds_as_a_last_resort);
+    tcase_add_test(tcase, source_ranges_are_validated_and_fail_closed);
+    tcase_add_test(tcase, annotations_request_an_address);
+    tcase_add_test(tcase, services_of_one_namespace_share_an_address);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

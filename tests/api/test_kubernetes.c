@@ -149,10 +149,10 @@ START_TEST(an_unsupported_field_is_rejected_whatever_the_validation)
 {
     again("POST", "/api/v1/namespaces/default/services?fieldValidation=Ignore",
           "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"ports\":[{\"port\":80,\"targetPort\":0}],"
-          "\"loadBalancerSourceRanges\":[\"10.0.0.0/8\"]}}",
+          "\"externalIPs\":[\"10.0.0.1\"]}}",
           422);
     ck_assert_uint_eq(json_array_size(field_at(response.json, "details.causes")), 1);
-    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "loadBalancerSourceRanges"));
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "externalIPs"));
 }
 END_TEST
 

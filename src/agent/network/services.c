@@ -149,6 +149,33 @@ static void put_last_resort(struct service_feed *feed, const struct service *ser
         put_single_backend(feed, service->cluster_ip, frontend->port, frontend);
 }
 
+/* Limits a frontend to the Service's source ranges. This node and its pods count as the node's
+ * address, which is what other nodes see of them. */
+static void put_sources(struct service_feed *feed, const struct model_service *spec,
+                        struct podnet_frontend *frontend)
+{
+    const uint32_t node_ip = load_be32(feed->agent->local_address.ip + 12);
+    struct podnet_source *sources =
+        arena_alloc(&feed->arena, spec->sources_count + 2, sizeof(sources[0]));
+    bool has_node = false, has_frontend = frontend->ip == 0;
+    size_t count = 0;
+    for (size_t i = 0; i < spec->sources_count; i++) {
+        const struct model_subnet *subnet = &spec->sources[i];
+        const struct number_range range = ranges_of_subnet(subnet->network, subnet->prefix_bits);
+        sources[count++] = (struct podnet_source){subnet->network, subnet->prefix_bits};
+        has_node |= range.first <= node_ip && node_ip <= range.last;
+        has_frontend |= range.first <= frontend->ip && frontend->ip <= range.last;
+    }
+    if (has_node)
+        sources[count++] = (struct podnet_source){.prefix_bits = 0};
+    /* The host connects to one of its addresses from that same address. */
+    if (has_node && !has_frontend)
+        sources[count++] = (struct podnet_source){frontend->ip, 32};
+    frontend->restricted = true;
+    frontend->sources = sources;
+    frontend->sources_count = count;
+}
+
 static void put_port(struct service_feed *feed, const struct service *service, size_t port,
                      struct podnet_owner *owner)
 {
@@ -180,6 +207,8 @@ static void put_port(struct service_feed *feed, const struct service *service, s
                                              .held = held,
                                              .sticky = spec->client_affinity,
                                              .sticky_timeout_s = spec->affinity_timeout_s};
+        if (spec->restricts_sources && i > 0) /* All but the cluster IP. */
+            put_sources(feed, spec, frontend);
         if (places[i].local || spec->prefers_local)
             put_backends(feed, service, port, SELECT_LOCAL_READY, frontend);
         if (!places[i].local && frontend->backends_count == 0)

@@ -17,9 +17,12 @@ static bool is_in_pool(const struct model_address_pool *pool, uint32_t ip)
 
 static json_t *present_users(const struct floating_address *address)
 {
+    buf_auto_t text = BUF_INIT;
+    for (const struct service *at = address->service; at != NULL; at = at->next_sharing)
+        buf_printf(&text, "%s %s/%s", at == address->service ? "Service" : ",", at->namespace_name,
+                   at->name);
     if (address->service != NULL)
-        return json_sprintf("Service %s/%s", address->service->namespace_name,
-                            address->service->name);
+        return json_string(buf_text(&text));
     return json_string(!address->api ? "Ingresses" : address->ingress ? "Ingresses, API" : "API");
 }
 

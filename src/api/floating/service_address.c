@@ -5,6 +5,8 @@
 #include "floating.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
+#include "model/load.h"
+#include "shoal/features.h"
 
 struct assignment {
     struct api_request *request;
@@ -13,6 +15,7 @@ struct assignment {
     const char *namespace_name, *name;
     const json_t *stored; /* NULL unless a LoadBalancer of this name is stored. */
     uint32_t stored_ip;
+    struct model_service spec; /* Zeroed if the cluster has no pools. */
 };
 
 static bool is_load_balancer(const json_t *service)
@@ -20,21 +23,53 @@ static bool is_load_balancer(const json_t *service)
     return strcmp(field_text(service, "spec.type"), "LoadBalancer") == 0;
 }
 
+/* Sharing depends on defaults and normalized values, which the document does not have yet. Returns
+ * false if it is invalid. */
+static bool decode_draft(json_t *json, const char *namespace_name, struct model_service *ret_spec)
+{
+    struct model_object object;
+    struct model_issues issues;
+    int result = model_load_json_as(json, namespace_name, MODEL_UNKNOWN_DROPPED, &object, &issues);
+    model_issues_fini(&issues);
+    if (result < 0)
+        return false;
+    result =
+        model_service_decode((struct bytes){(const uint8_t *)object.canonical, object.size_bytes},
+                             ret_spec, &ERROR_INIT);
+    model_object_fini(&object);
+    return result == 0;
+}
+
+static bool has_address(const struct assignment *assignment, uint32_t ip)
+{
+    const struct service *current =
+        services_find(assignment->services, assignment->namespace_name, assignment->name);
+    return ip != 0 && current != NULL && current->floating_ip == ip;
+}
+
+static const char *find_other_user(const struct assignment *assignment, uint32_t ip)
+{
+    const struct floating_address *used = services_floating_at(assignment->services, ip);
+    if (used == NULL)
+        return NULL;
+    const char *obstacle = floating_sharing_obstacle(used, &assignment->spec);
+    if (obstacle == NULL && !has_address(assignment, ip) &&
+        !core_all_support(assignment->request->api->host.core, CORE_FEATURE_SHARED_ADDRESSES))
+        return "is used by another Service, and sharing it needs a newer agent on every node";
+    return obstacle;
+}
+
 /* Returns NULL if the Service may have the address, or else the reason. It does not name other
  * namespaces. */
 static const char *find_obstacle(const struct assignment *assignment, uint32_t ip)
 {
-    const struct floating_address *used = services_floating_at(assignment->services, ip);
     if (ip == 0)
         return "is not an IPv4 address";
     if (!services_pools_permit(assignment->services, assignment->namespace_name, ip))
         return "is not in an AddressPool that this namespace may use";
     if (floating_is_reserved(assignment->nodes, ip))
         return "is the address of a node or a router, or the first or last of its subnet";
-    if (used != NULL && (strcmp(used->service->namespace_name, assignment->namespace_name) != 0 ||
-                         strcmp(used->service->name, assignment->name) != 0))
-        return "is used by another Service";
-    return NULL;
+    return find_other_user(assignment, ip);
 }
 
 static void warn(const struct assignment *assignment, const char *field, const char *value,
@@ -45,32 +80,51 @@ static void warn(const struct assignment *assignment, const char *field, const c
     respond_warning(assignment->request, buf_text(&text));
 }
 
-/* Handles loadBalancerIP. A value that cannot be used is only a warning if it is stored already, or
- * if the cluster has no pools, so that manifests for other clusters can be applied. */
-static bool take_requested(const struct assignment *assignment, const char *requested,
-                           uint32_t *ret_ip)
+static bool refuse_address(const struct assignment *assignment, const char *field,
+                           const char *value, const char *obstacle)
 {
-    char text[MODEL_IPV4_TEXT_BYTES];
-    const uint32_t ip = model_ipv4_parse(requested);
-    const char *obstacle = find_obstacle(assignment, ip);
-    const char *shown = ip != 0 ? model_ipv4_format(ip, text) : "the value";
-    *ret_ip = obstacle == NULL ? ip : assignment->stored_ip;
-    if (obstacle == NULL)
-        return true;
-    if (!services_have_pools(assignment->services) ||
-        strcmp(requested, field_text(assignment->stored, "spec.loadBalancerIP")) == 0) {
-        warn(assignment, "spec.loadBalancerIP", shown, obstacle);
-        return true;
-    }
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
-                               obstacle, "field", "spec.loadBalancerIP");
+                               obstacle, "field", field);
     respond_failure(assignment->request, 422, "Invalid", causes,
-                    "spec.loadBalancerIP: %s %s; omit it, or ask an administrator for an address",
-                    shown, obstacle);
+                    "%s: %s %s; request another address, or ask an administrator for one", field,
+                    value, obstacle);
     return false;
 }
 
-/* Chooses an address for a Service without loadBalancerIP. `given` is its annotation, which keeps
+/* Handles a request for an address. A value that cannot be used is only a warning if it is stored
+ * already, or if the cluster has no pools, so that manifests for other clusters can be applied. */
+static bool take_requested(const struct assignment *assignment,
+                           const struct model_address_request *requested, uint32_t *ret_ip)
+{
+    char text[MODEL_IPV4_TEXT_BYTES];
+    const struct model_address_request stored = model_service_address_request(assignment->stored);
+    const char *obstacle = find_obstacle(assignment, requested->ip);
+    const char *shown = requested->ip != 0 ? model_ipv4_format(requested->ip, text) : "the value";
+    *ret_ip = obstacle == NULL ? requested->ip : assignment->stored_ip;
+    if (obstacle == NULL && requested->has_others)
+        warn(assignment, requested->field, "every address but", shown);
+    if (obstacle == NULL)
+        return true;
+    if (!services_have_pools(assignment->services) ||
+        (stored.field != NULL && stored.ip == requested->ip)) {
+        warn(assignment, requested->field, shown, obstacle);
+        return true;
+    }
+    return refuse_address(assignment, requested->field, shown, obstacle);
+}
+
+/* Returns an address that the Service can share, or 0. */
+static uint32_t find_shared(const struct assignment *assignment)
+{
+    size_t count = 0;
+    const struct floating_address *addresses = services_floating(assignment->services, &count);
+    for (size_t i = 0; i < count; i++)
+        if (find_obstacle(assignment, addresses[i].ip) == NULL)
+            return addresses[i].ip;
+    return 0;
+}
+
+/* Chooses an address for a Service that requests none. `given` is its annotation, which keeps
  * the address of a Service that is restored from a backup. */
 static uint32_t allocate(const struct assignment *assignment, const char *given)
 {
@@ -80,13 +134,19 @@ static uint32_t allocate(const struct assignment *assignment, const char *given)
         return given_ip;
     if (given_ip != 0)
         warn(assignment, MODEL_ANNOTATION_FLOATING_ADDRESS, given, obstacle);
-    if (find_obstacle(assignment, assignment->stored_ip) == NULL)
+    /* A Service leaves an address that it can no longer share only if it is told to. */
+    if (find_obstacle(assignment, assignment->stored_ip) == NULL ||
+        (has_address(assignment, assignment->stored_ip) &&
+         find_other_user(assignment, assignment->stored_ip) != NULL &&
+         strcmp(given, MODEL_FLOATING_ADDRESS_AUTO) != 0))
         return assignment->stored_ip;
     /* Clients of a Service on the nodes' addresses would lose it if it moved unasked. */
     if (assignment->stored != NULL && assignment->stored_ip == 0 && given[0] == '\0')
         return 0;
-    uint32_t ip = services_choose_floating(assignment->services, assignment->namespace_name,
-                                           assignment->name, floating_reserved(assignment->nodes));
+    uint32_t ip = find_shared(assignment);
+    if (ip == 0)
+        ip = services_choose_floating(assignment->services, assignment->namespace_name,
+                                      assignment->name, floating_reserved(assignment->nodes));
     if (ip == 0 && assignment->stored_ip == 0 &&
         (given[0] != '\0' ||
          services_offer_floating(assignment->services, assignment->namespace_name)))
@@ -100,7 +160,8 @@ bool floating_assign(struct api_request *request, const char *namespace_name, js
                      const json_t *stored)
 {
     struct core *core = request->api->host.core;
-    const char *requested = field_text(json, "spec.loadBalancerIP");
+    const struct model_address_request requested = model_service_address_request(json);
+    char text[MODEL_IPV4_TEXT_BYTES];
     struct arena arena;
     uint32_t ip = 0;
     bool allowed = true;
@@ -108,19 +169,30 @@ bool floating_assign(struct api_request *request, const char *namespace_name, js
         model_service_set_floating_ip(json, 0);
         return true;
     }
+    struct model_service spec = {.memory = NULL};
+    if (services_have_pools(core_services(core)) && !decode_draft(json, namespace_name, &spec))
+        return true; /* Validation rejects the document, as long as it stays unchanged. */
     arena_init(&arena, SIZE_MAX);
     struct assignment assignment = {.request = request,
                                     .services = core_services(core),
                                     .nodes = core_floating_nodes(core, &arena),
                                     .namespace_name = namespace_name,
+                                    .spec = spec,
                                     .name = field_text(json, "metadata.name"),
                                     .stored = is_load_balancer(stored) ? stored : NULL};
     assignment.stored_ip = model_ipv4_parse(model_service_floating_annotation(assignment.stored));
-    if (requested[0] != '\0')
-        allowed = take_requested(&assignment, requested, &ip);
+    if (requested.field != NULL)
+        allowed = take_requested(&assignment, &requested, &ip);
     else
         ip = allocate(&assignment, model_service_floating_annotation(json));
+    /* Conflicts go to the older Service, so an update could otherwise evict a newer one. */
+    const char *obstacle =
+        allowed && has_address(&assignment, ip) ? find_other_user(&assignment, ip) : NULL;
+    if (obstacle != NULL)
+        allowed = refuse_address(&assignment, requested.field != NULL ? requested.field : "spec",
+                                 model_ipv4_format(ip, text), obstacle);
     model_service_set_floating_ip(json, ip);
+    model_service_fini(&assignment.spec);
     arena_fini(&arena);
     return allowed;
 }
@@ -133,7 +205,9 @@ const char *floating_why_service(struct api *api, const struct service *service,
         return floating_why(api, services_floating_at(services, service->floating_ip), text);
     (void)model_ipv4_format(service->spec->floating_ip, address);
     if (service->floating_taken) {
-        buf_printf(text, "%s is used by an older Service, and this one needs another address",
+        buf_printf(text,
+                   "%s is used by an older Service that cannot share it, and this one needs "
+                   "another address",
                    address);
         return "AddressTaken";
     }

@@ -1,5 +1,6 @@
 /* Caches the AddressPools, and grants floating addresses to Services. If two Services have stored
- * the same address, the older one gets it. */
+ * the same address, the older one gets it, and the newer one only if they can share it
+ * (docs/adr/0241). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -190,6 +191,75 @@ static struct floating_address *find_or_add(struct services *services, uint32_t 
     return &services->floating[i];
 }
 
+static bool has_port(const struct model_service *spec, enum model_protocol protocol, uint16_t port)
+{
+    for (size_t i = 0; i < spec->ports_count; i++)
+        if (spec->ports[i].port == port && spec->ports[i].protocol == protocol)
+            return true;
+    return false;
+}
+
+const struct service *floating_service_at(const struct floating_address *address,
+                                          enum model_protocol protocol, uint16_t port)
+{
+    const struct service *service = address->service;
+    while (service != NULL && !has_port(service->spec, protocol, port))
+        service = service->next_sharing;
+    return service;
+}
+
+/* The address goes to a node with a pod of one Service, which must then suit the other. */
+static bool have_same_holders(const struct model_service *a, const struct model_service *b)
+{
+    return a->external_local == b->external_local &&
+           (!a->external_local ||
+            (a->selector.count > 0 && a->selector.count == b->selector.count &&
+             model_pairs_contain(&a->selector, &b->selector)));
+}
+
+static const char *compare_sharing(const struct model_service *a, const struct model_service *b)
+{
+    if (strcmp(a->namespace_name, b->namespace_name) != 0)
+        return "is used by a Service in another namespace";
+    if (a->sharing_key[0] == '\0' || strcmp(a->sharing_key, b->sharing_key) != 0)
+        return "is used by another Service, and the two do not have the same "
+               "metallb.io/allow-shared-ip";
+    if (!have_same_holders(a, b))
+        return "is used by another Service; to share it, both need externalTrafficPolicy Cluster, "
+               "or Local and the same selector";
+    return NULL;
+}
+
+const char *floating_sharing_obstacle(const struct floating_address *address,
+                                      const struct model_service *spec)
+{
+    size_t count = 0;
+    for (const struct service *other = address->service; other != NULL;
+         other = other->next_sharing) {
+        if (strcmp(other->name, spec->name) == 0 &&
+            strcmp(other->namespace_name, spec->namespace_name) == 0)
+            continue;
+        /* The Services of an address are alike in this, so one stands for all. */
+        const char *obstacle = count == 0 ? compare_sharing(other->spec, spec) : NULL;
+        if (obstacle != NULL)
+            return obstacle;
+        for (size_t i = 0; i < spec->ports_count; i++)
+            if (has_port(other->spec, spec->ports[i].protocol, spec->ports[i].port))
+                return "is used by another Service that has one of the same ports";
+        if (++count == FLOATING_SERVICES_MAX)
+            return "is used by too many other Services";
+    }
+    return NULL;
+}
+
+static void add_service(struct floating_address *address, const struct service *service)
+{
+    const struct service **link = &address->service;
+    while (*link != NULL)
+        link = &((struct service *)(uintptr_t)*link)->next_sharing;
+    *link = service;
+}
+
 static int compare_age(const void *a, const void *b)
 {
     const struct entry *x = *(struct entry *const *)a, *y = *(struct entry *const *)b;
@@ -201,10 +271,12 @@ static void grant(struct services *services, struct entry *entry)
 {
     const uint32_t ip = entry->spec.floating_ip;
     const bool is_permitted = services_pools_permit(services, entry->namespace_name, ip);
-    const bool is_taken = is_permitted && services_floating_at(services, ip) != NULL;
+    struct floating_address *address = is_permitted ? find_or_add(services, ip) : NULL;
+    const bool is_taken = is_permitted && floating_sharing_obstacle(address, &entry->spec) != NULL;
     const uint32_t granted = is_permitted && !is_taken ? ip : 0;
+    entry->value.next_sharing = NULL;
     if (granted != 0)
-        find_or_add(services, ip)->service = &entry->value;
+        add_service(address, &entry->value);
     if (granted == entry->value.floating_ip && is_taken == entry->value.floating_taken)
         return;
     entry->value.floating_ip = granted;

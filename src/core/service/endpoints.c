@@ -277,7 +277,7 @@ static size_t rules_cost(const struct model_service *spec, size_t endpoints_coun
     for (size_t i = 0; i < spec->ports_count; i++) {
         size_t frontends = (size_t)(spec->cluster_ip != 0) + (spec->ports[i].node_port != 0) +
                            (spec->type == MODEL_SERVICE_LOAD_BALANCER);
-        cost += PORT_COST + frontends * buckets;
+        cost += PORT_COST + frontends * (buckets + spec->sources_count);
     }
     return cost;
 }

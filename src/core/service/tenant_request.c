@@ -82,8 +82,10 @@ static const struct service *service_behind(const struct services *services,
     if (is_virtual(services, to))
         return services_at(services, ip_of(to));
     const struct floating_address *floating = services_floating_at(services, ip_of(to));
-    if (floating != NULL && floating->service != NULL)
-        return floating->service;
+    if (floating != NULL && floating->service != NULL) {
+        const struct service *service = floating_service_at(floating, MODEL_PROTOCOL_TCP, to->port);
+        return service != NULL ? service : floating->service;
+    }
     enum request_place place = request->locate(request->context, to);
     return floating != NULL || place == REQUEST_NODE || place == REQUEST_HOST_PORT
                ? services_at_port(services, MODEL_PROTOCOL_TCP, to->port)

@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "decoder.h"
 #include "encoding/json/json.h"
 #include "model/decode/address_pool.h"
@@ -11,6 +12,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
+
+#define SPACES " \t\r\n"
 
 bool model_service_is_api(const char *namespace_name, const char *name)
 {
@@ -78,13 +81,122 @@ static uint32_t decode_affinity_timeout_s(const json_t *spec)
     return timeout_s > 0 && timeout_s < default_s ? (uint32_t)timeout_s : 0;
 }
 
-static void decode_floating_ip(const json_t *root, struct model_service *service)
+static void append_trimmed(json_t *list, const char *text, size_t size_bytes)
 {
+    while (size_bytes > 0 && strchr(SPACES, text[size_bytes - 1]) != NULL)
+        size_bytes--;
+    const size_t skipped_bytes = size_bytes > 0 ? strspn(text, SPACES) : 0;
+    (void)json_array_append_new(
+        list, json_stringn_nocheck(text + skipped_bytes, size_bytes - skipped_bytes));
+}
+
+/* Splits a list at its commas, into at most `count_max` items. A blank list has none. */
+static json_t *split_list(const char *text, size_t count_max)
+{
+    json_t *list = json_array();
+    bool has_more = text[strspn(text, SPACES)] != '\0';
+    while (has_more && json_array_size(list) < count_max) {
+        const size_t size_bytes = strcspn(text, ",");
+        append_trimmed(list, text, size_bytes);
+        has_more = text[size_bytes] == ',';
+        text += size_bytes + has_more;
+    }
+    return list;
+}
+
+static const char *service_annotation(const json_t *service, const char *key)
+{
+    return json_text(json_object_get(field_at(service, "metadata.annotations"), key));
+}
+
+#define ANNOTATION_AND_PATH(key)                                                                   \
+    {                                                                                              \
+        key, "metadata.annotations[" key "]"                                                       \
+    }
+
+struct model_address_request model_service_address_request(const json_t *service)
+{
+    /* Enough for a dual-stack list, and to notice more. */
+    enum { ADDRESSES_MAX = 3 };
+    static const struct {
+        const char *annotation, *path;
+    } places[] = {ANNOTATION_AND_PATH("metallb.io/loadBalancerIPs"),
+                  ANNOTATION_AND_PATH("metallb.universe.tf/loadBalancerIPs"),
+                  ANNOTATION_AND_PATH("kube-vip.io/loadbalancerIPs"),
+                  {NULL, "spec.loadBalancerIP"}};
+    struct model_address_request request = {.field = NULL};
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+        json_auto_t *items = split_list(places[i].annotation != NULL
+                                            ? service_annotation(service, places[i].annotation)
+                                            : field_text(service, places[i].path),
+                                        ADDRESSES_MAX);
+        const bool decides = request.field == NULL && json_array_size(items) > 0;
+        if (decides)
+            request.field = places[i].path;
+        JSON_ARRAY_FOREACH (item, items) {
+            const uint32_t ip = model_ipv4_parse(json_text(item));
+            if (decides && request.ip == 0)
+                request.ip = ip;
+            request.has_others |= ip == 0 || ip != request.ip;
+        }
+    }
+    return request;
+}
+
+static void decode_floating_ip(struct model_decoder *decoder, const json_t *root,
+                               struct model_service *service)
+{
+    const json_t *annotations = field_at(root, "metadata.annotations");
+    service->sharing_key = model_decode_text(decoder, annotations, "metallb.io/allow-shared-ip");
+    if (service->sharing_key[0] == '\0')
+        service->sharing_key =
+            model_decode_text(decoder, annotations, "metallb.universe.tf/allow-shared-ip");
     if (service->type != MODEL_SERVICE_LOAD_BALANCER)
         return;
     service->floating_ip = model_ipv4_parse(model_service_floating_annotation(root));
-    service->floating_is_requested =
-        service->floating_ip == model_ipv4_parse(field_text(root, "spec.loadBalancerIP"));
+    service->floating_is_requested = service->floating_ip == model_service_address_request(root).ip;
+}
+
+json_t *model_service_source_ranges(const json_t *service)
+{
+    const json_t *field = field_at(service, "spec.loadBalancerSourceRanges");
+    if (json_array_size(field) == 0)
+        return split_list(service_annotation(service, MODEL_ANNOTATION_SOURCE_RANGES),
+                          MODEL_SOURCE_RANGES_MAX + 1);
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(field) && i <= MODEL_SOURCE_RANGES_MAX; i++) {
+        const char *text = json_text(json_array_get(field, i));
+        append_trimmed(list, text, strlen(text));
+    }
+    return list;
+}
+
+static bool has_source(const struct model_service *service, struct model_subnet subnet)
+{
+    for (size_t i = 0; i < service->sources_count; i++)
+        if (service->sources[i].network == subnet.network &&
+            service->sources[i].prefix_bits == subnet.prefix_bits)
+            return true;
+    return false;
+}
+
+static void decode_sources(struct model_decoder *decoder, const json_t *root,
+                           struct model_service *service)
+{
+    json_auto_t *ranges = model_service_source_ranges(root);
+    if (service->type != MODEL_SERVICE_LOAD_BALANCER || json_array_size(ranges) == 0)
+        return;
+    struct model_subnet *sources =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_subnet, json_array_size(ranges));
+    service->sources = sources;
+    JSON_ARRAY_FOREACH (range, ranges) {
+        struct model_subnet subnet;
+        if (model_subnet_parse(json_text(range), &subnet) && !has_source(service, subnet))
+            sources[service->sources_count++] = subnet;
+    }
+    service->restricts_sources = !has_source(service, (struct model_subnet){0, 0});
+    if (!service->restricts_sources)
+        service->sources_count = 0;
 }
 
 bool model_service_wants_all_ports(const json_t *service)
@@ -129,7 +241,8 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
         .prefers_local = strcmp(field_text(spec, "trafficDistribution"), "PreferSameNode") == 0,
     };
     decode_ports(&decoder, spec, &service);
-    decode_floating_ip(root, &service);
+    decode_floating_ip(&decoder, root, &service);
+    decode_sources(&decoder, root, &service);
     service.all_ports = model_service_wants_all_ports(root) && service.cluster_ip != 0 &&
                         service.selector.count > 0;
     service.has_tasks_name =

@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "model/decode/ingress.h"
+#include "model/decode/service.h"
 
 #define KEY_BYTES_MAX 320 /* Fits a qualified name: a 253-byte prefix, "/" and a 63-byte name. */
 
@@ -165,7 +166,8 @@ void model_check_foreign_annotations(struct model_checker *checker, const json_t
     JSON_OBJECT_FOREACH (key, value, pairs) {
         const char *product = product_of(key);
         const char *text = json_string_value(value);
-        if (is_own(key) || text == NULL)
+        if (is_own(key) || text == NULL ||
+            (!all && strcmp(key, MODEL_ANNOTATION_SOURCE_RANGES) == 0))
             continue;
         if (may_protect(key, text))
             model_check_warn(checker, MODEL_PATH_MAP_KEY(at, key),

@@ -141,12 +141,27 @@ static bool is_for(const struct podnet *podnet, const struct frontend *frontend,
                                    is_local_address(flow->to);
 }
 
-/* Returns true if the flow has no backend, or its backend was removed or changed its port. */
+static bool accepts_client(const struct podnet *podnet, const struct frontend *frontend,
+                           uint32_t ip)
+{
+    for (size_t i = 0; i < frontend->sources_count; i++) {
+        const struct podnet_source *source = &frontend->sources[i];
+        if (source->prefix_bits == 0 ? is_local_pod(podnet, ip)
+                                     : (ip ^ source->network) >> (32 - source->prefix_bits) == 0)
+            return true;
+    }
+    return !frontend->restricted;
+}
+
+/* Returns true if the flow has no backend, its backend was removed or changed its port, or its
+ * client is no longer accepted. */
 static bool is_stale(const struct flow_query *query, const struct flow *flow)
 {
     const struct frontend *frontend = query->frontend;
     if (!is_for(query->podnet, frontend, flow))
         return false;
+    if (!accepts_client(query->podnet, frontend, flow->from))
+        return true;
     for (uint32_t i = 0; i < frontend->buckets_count; i++)
         if (frontend->buckets[i].ip == flow->backend.ip &&
             (frontend->protocol == PODNET_ALL_PORTS ||

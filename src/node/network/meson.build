@@ -1,10 +1,10 @@
 network_inc = include_directories('include')
 network_lib = static_library('network', combine ? units : files(
     'acd.c',
-    'affinity_rules.c',
     'arp.c',
     'attach.c',
     'cidr.c',
+    'client_rules.c',
     'conntrack.c',
     'firewall_advice.c',
     'firewall_check.c',

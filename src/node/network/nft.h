@@ -36,7 +36,7 @@
 struct nl_msg;
 struct nl_sock;
 
-#define NFT_KEY_BYTES_MAX    16
+#define NFT_KEY_BYTES_MAX    20
 #define NFT_CHAIN_NAME_BYTES 24 /* For `jump` in `struct nft_element`, including the NUL. */
 
 /* Key and data types, and the encoding that `nft` uses for concatenations. */
@@ -129,6 +129,8 @@ enum nft_end { NFT_SOURCE, NFT_DESTINATION };
 
 /* Load a packet field into `reg`, one of the 4-byte registers 0 to 15. */
 void nft_load_address(struct nft *nft, enum nft_end end, uint32_t reg);
+/* Clears the bits after the prefix, which has 1 to 32. */
+void nft_load_subnet(struct nft *nft, enum nft_end end, uint8_t prefix_bits, uint32_t reg);
 /* Works for TCP, UDP and SCTP. */
 void nft_load_port(struct nft *nft, enum nft_end end, uint32_t reg);
 void nft_load_protocol(struct nft *nft, uint32_t reg);

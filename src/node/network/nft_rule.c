@@ -168,11 +168,11 @@ static void compare(struct nft *nft, uint32_t operation, const void *value, size
 }
 
 /* Computes (value & bits) ^ flipped_bits. */
-static void bitwise(struct nft *nft, uint32_t bits, uint32_t flipped_bits)
+static void bitwise(struct nft *nft, uint32_t reg, uint32_t bits, uint32_t flipped_bits)
 {
     struct expression expression = begin(nft, "bitwise");
-    nft_put_u32(nft->message, NFTA_BITWISE_SREG, register_number(REG_SCRATCH));
-    nft_put_u32(nft->message, NFTA_BITWISE_DREG, register_number(REG_SCRATCH));
+    nft_put_u32(nft->message, NFTA_BITWISE_SREG, register_number(reg));
+    nft_put_u32(nft->message, NFTA_BITWISE_DREG, register_number(reg));
     nft_put_u32(nft->message, NFTA_BITWISE_LEN, sizeof(bits));
     nft_put_data(nft->message, NFTA_BITWISE_MASK, &bits, sizeof(bits));
     nft_put_data(nft->message, NFTA_BITWISE_XOR, &flipped_bits, sizeof(flipped_bits));
@@ -181,17 +181,22 @@ static void bitwise(struct nft *nft, uint32_t bits, uint32_t flipped_bits)
 
 static void mask(struct nft *nft, uint32_t bits)
 {
-    bitwise(nft, bits, 0);
+    bitwise(nft, REG_SCRATCH, bits, 0);
+}
+
+void nft_load_subnet(struct nft *nft, enum nft_end of, uint8_t prefix_bits, uint32_t reg)
+{
+    ASSERT(prefix_bits >= 1 && prefix_bits <= 32);
+    nft_load_address(nft, of, reg);
+    if (prefix_bits < 32)
+        bitwise(nft, reg, htonl(UINT32_MAX << (32 - prefix_bits)), 0);
 }
 
 void nft_match_address(struct nft *nft, enum nft_end of, uint32_t network, uint8_t prefix_bits,
                        bool inside)
 {
-    ASSERT(prefix_bits >= 1 && prefix_bits <= 32);
     uint32_t value = htonl(network);
-    nft_load_address(nft, of, REG_SCRATCH);
-    if (prefix_bits < 32)
-        mask(nft, htonl(UINT32_MAX << (32 - prefix_bits)));
+    nft_load_subnet(nft, of, prefix_bits, REG_SCRATCH);
     compare(nft, inside ? NFT_CMP_EQ : NFT_CMP_NEQ, &value, sizeof(value));
 }
 
@@ -462,7 +467,7 @@ void nft_queue(struct nft *nft, uint16_t number, bool uses_xtables)
 void nft_mark_connection(struct nft *nft, uint32_t bits)
 {
     load_connection(nft, NFT_CT_MARK);
-    bitwise(nft, ~bits, bits);
+    bitwise(nft, REG_SCRATCH, ~bits, bits);
     struct expression expression = begin(nft, "ct");
     nft_put_u32(nft->message, NFTA_CT_KEY, NFT_CT_MARK);
     nft_put_u32(nft->message, NFTA_CT_SREG, register_number(REG_SCRATCH));

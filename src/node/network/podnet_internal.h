@@ -70,10 +70,12 @@ struct frontend {
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
-    bool inside_only, sticky, masqueraded, held;
+    bool inside_only, sticky, masqueraded, held, restricted;
     uint32_t sticky_timeout_s;
     uint32_t buckets_count;
     struct podnet_backend *buckets;
+    struct podnet_source *sources;
+    size_t sources_count;
 };
 /* A frontend as a key of an nftables set. Each part is in network byte order and padded. */
 struct frontend_key {
@@ -235,7 +237,8 @@ int podnet_remove_endpoints(struct podnet *podnet, struct error *error);
 /* Deletes the UDP conntrack entries of a host port, so that clients reach its new target. */
 void podnet_forget_flows(struct podnet *podnet, uint16_t port);
 
-/* Deletes the UDP conntrack entries whose backend has left the frontend. */
+/* Deletes the UDP conntrack entries whose backend has left the frontend, or whose client it no
+ * longer accepts. */
 void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *frontend);
 
 /* Deletes the entries of connections that were sent elsewhere, without a response, before their
@@ -280,7 +283,7 @@ void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bo
 void podnet_put_held(struct nft *nft, const struct frontend *frontend, bool add);
 struct frontend_key podnet_frontend_key(const struct frontend *frontend);
 
-/* ---- affinity_rules.c */
+/* ---- client_rules.c */
 #define AFFINITY_GROUPS_COUNT 4
 void podnet_put_affinity_maps(struct nft *nft);
 /* Adds or deletes the affinity timeout of a frontend. */
@@ -290,6 +293,12 @@ void podnet_put_timeout(struct nft *nft, const struct frontend *frontend, bool a
 void podnet_assign_group(struct nft *nft);
 /* Matches the clients in `group`, using registers 4 to 8. */
 void podnet_match_group(struct nft *nft, uint32_t group);
+void podnet_put_source_sets(struct nft *nft);
+/* Adds a rule to the chain "virtual" or "node" that drops the clients that a frontend does not
+ * accept. */
+void podnet_check_source(struct nft *nft, const char *chain);
+/* Adds or deletes the elements of a restricted frontend. */
+void podnet_put_sources(struct nft *nft, const struct frontend *frontend, bool add);
 
 /* ---- network_policy_rules.c */
 bool podnet_is_policy_table(const struct podnet *podnet, const char *table);

@@ -49,10 +49,16 @@ static void spread(const struct podnet_frontend *wanted, const struct podnet_bac
 
 /* ---- Updates */
 
+static void free_frontend(struct frontend *frontend)
+{
+    mem_free(frontend->buckets);
+    mem_free(frontend->sources);
+}
+
 void podnet_free_frontends(struct podnet *podnet)
 {
     for (size_t i = 0; i < podnet->frontends_count; i++)
-        mem_free(podnet->frontends[i].buckets);
+        free_frontend(&podnet->frontends[i]);
     mem_free(podnet->frontends);
 }
 
@@ -101,9 +107,15 @@ static struct frontend build_frontend(const uint8_t owner[static 16],
                                 .sticky_timeout_s = wanted->sticky ? wanted->sticky_timeout_s : 0,
                                 .masqueraded = wanted->masqueraded,
                                 .held = wanted->held,
+                                .restricted = wanted->restricted,
+                                .sources_count = wanted->sources_count,
                                 .buckets_count = podnet_buckets_for(wanted->backends_count)};
     memcpy(frontend.owner, owner, sizeof(frontend.owner));
     frontend.buckets = MEM_NEW_ARRAY(struct podnet_backend, frontend.buckets_count + 1);
+    if (frontend.sources_count > 0)
+        frontend.sources =
+            memcpy(MEM_NEW_ARRAY(struct podnet_source, frontend.sources_count), wanted->sources,
+                   frontend.sources_count * sizeof(frontend.sources[0]));
     bool keeps = before != NULL && before->buckets_count == frontend.buckets_count;
     if (frontend.buckets_count > 0)
         spread(wanted, keeps ? before->buckets : NULL, frontend.buckets, frontend.buckets_count);
@@ -123,6 +135,16 @@ static bool keeps_timeout(const struct frontend *before, const struct frontend *
 {
     return before != NULL && after != NULL && before->inside_only == after->inside_only &&
            before->sticky_timeout_s == after->sticky_timeout_s;
+}
+
+static bool keeps_sources(const struct frontend *before, const struct frontend *after)
+{
+    bool same = before != NULL && after != NULL && before->restricted == after->restricted &&
+                before->sources_count == after->sources_count;
+    for (size_t i = 0; same && i < before->sources_count; i++)
+        same = before->sources[i].network == after->sources[i].network &&
+               before->sources[i].prefix_bits == after->sources[i].prefix_bits;
+    return same;
 }
 
 /* Resizes the `old_count` entries at `place` to `count` entries. */
@@ -148,7 +170,8 @@ static bool shadows_host_port(const struct podnet *podnet, const struct podnet_f
            podnet_is_port_held(podnet, wanted->protocol, wanted->port);
 }
 
-/* The old and new frontends of one owner. The struct owns both arrays and the buckets in `old`. */
+/* The old and new frontends of one owner. The struct owns both arrays and the frontends in `old`.
+ */
 struct change {
     struct frontend *old, *new;
     size_t old_count, new_count;
@@ -185,6 +208,8 @@ static struct change begin(const struct podnet *podnet, struct nft *nft,
             podnet_put_held(nft, before, false);
         if (before->sticky_timeout_s > 0 && !keeps_timeout(before, after))
             podnet_put_timeout(nft, before, false);
+        if (before->restricted && !keeps_sources(before, after))
+            podnet_put_sources(nft, before, false);
     }
     return change;
 }
@@ -205,6 +230,8 @@ static void finish(struct podnet *podnet, struct nft *nft, const uint8_t id[stat
             podnet_put_held(nft, after, true);
         if (after->sticky_timeout_s > 0 && !keeps_timeout(before, after))
             podnet_put_timeout(nft, after, true);
+        if (after->restricted && !keeps_sources(before, after))
+            podnet_put_sources(nft, after, true);
     }
     resize(podnet, place, change->old_count, change->new_count);
     if (change->new_count > 0)
@@ -275,7 +302,7 @@ static int route_changes(struct podnet *podnet, const struct change *changes, si
 static void free_change(struct change *change)
 {
     for (size_t i = 0; i < change->old_count; i++)
-        mem_free(change->old[i].buckets);
+        free_frontend(&change->old[i]);
     mem_free(change->old);
     mem_free(change->new);
 }

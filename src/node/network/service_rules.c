@@ -2,7 +2,7 @@
  * pod_rules.c, so that the previous agent's rules stay in effect until a restarted agent knows all
  * pods. In `nft list ruleset` syntax, with the Service range 10.96.0.0/12:
  *
- *   chain virtual {
+ *   chain virtual {   # here and in "node", client_rules.c checks the client first
  *       ip daddr . meta l4proto . th dport @held queue to 21320   # with a hold queue
  *       # One rule per bucket count in `spreads`; here 16:
  *       dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
@@ -160,7 +160,7 @@ static void put_random_spread(struct nft *nft, const char *chain, uint32_t bucke
     end_frontend_rule(nft);
 }
 
-/* Hashes the client's address over the buckets of its group (affinity_rules.c), or over all
+/* Hashes the client's address over the buckets of its group (client_rules.c), or over all
  * buckets if it has none. */
 static void put_sticky_spread(struct nft *nft, const char *chain, uint32_t buckets)
 {
@@ -300,6 +300,8 @@ static void put_rules(const struct podnet *podnet, struct nft *nft, enum queue_r
     static const char *const names[] = {"virtual", "node", "inside"};
     put_name_server(podnet, nft, "node");
     put_name_server(podnet, nft, "inside");
+    podnet_check_source(nft, "virtual");
+    podnet_check_source(nft, "node");
     put_hold(podnet, nft, "virtual", queue_rule);
     put_hold(podnet, nft, "node", queue_rule);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
@@ -424,6 +426,7 @@ static int write_services_table(struct podnet *podnet, enum queue_rule queue_rul
     nft_set(&nft, &masqueraded_addresses_set);
     nft_set(&nft, &held_set);
     podnet_put_affinity_maps(&nft);
+    podnet_put_source_sets(&nft);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(&nft, &chains[i]);
     put_rules(podnet, &nft, queue_rule);
@@ -432,6 +435,8 @@ static int write_services_table(struct podnet *podnet, enum queue_rule queue_rul
             podnet_put_bucket(&nft, &podnet->frontends[i], j, true);
         if (podnet->frontends[i].masqueraded)
             podnet_put_masqueraded(&nft, &podnet->frontends[i], true);
+        if (podnet->frontends[i].restricted)
+            podnet_put_sources(&nft, &podnet->frontends[i], true);
         if (podnet->frontends[i].held)
             podnet_put_held(&nft, &podnet->frontends[i], true);
         if (podnet->frontends[i].sticky_timeout_s > 0)

@@ -1,6 +1,7 @@
 /* Invariant 86: once nodes agree, every floating address has exactly one holder, which has a link
  * in its subnet and drains only if all such nodes do. Services that got one address on both sides
- * of a partition end up with different ones. An address moves only if its holder is lost or drains.
+ * of a partition end up with different ones, unless they can share it. An address moves only if its
+ * holder is lost or drains.
  *
  * The check plays the agents' part: it reports links. */
 #include "shoal/floating.h"
@@ -11,13 +12,21 @@
 /* The check partitions the cluster twice, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED     4
 #define NODES_MAX_CHECKED 64
-#define SERVICES_COUNT    4
+#define SERVICES_COUNT    6
 #define AGREE_MS_MAX      120000
 #define POLL_MS           250
 
 /* Every third node is in another subnet than the pool. */
 #define POOL_NETWORK  0xac100000u /* 172.16.0.0/24 */
 #define OTHER_NETWORK 0xac100100u
+
+/* All Services store the same address. Only the first two can share one. */
+static const struct {
+    const char *namespace_name, *sharing_key;
+    unsigned port;
+} floating_services[SERVICES_COUNT] = {{"kube-public", "a", 80}, {"kube-public", "a", 81},
+                                       {"kube-system", "a", 82}, {"kube-public", "b", 83},
+                                       {"kube-public", "b", 83}, {"kube-public", "", 84}};
 
 struct trial {
     struct sim *sim;
@@ -40,20 +49,42 @@ static void act_as_agent(const struct trial *trial, struct sim_node *node)
     node_step(trial->sim, node, &(struct event){.kind = EVENT_FLOATING, .floating = &report});
 }
 
+static uint32_t floating_ip_of(const struct services *services, uint32_t number)
+{
+    char name[16];
+    (void)snprintf(name, sizeof(name), "f%u", number);
+    const struct service *service =
+        services_find(services, floating_services[number].namespace_name, name);
+    return service != NULL ? service->floating_ip : 0;
+}
+
+/* Returns false if the node has given one address to Services that cannot share it. */
+static bool check_sharing(struct sim *sim, struct sim_node *node)
+{
+    const struct services *services = core_services(node->core);
+    for (uint32_t i = 2; i < SERVICES_COUNT; i++)
+        for (uint32_t j = 0; j < i; j++) {
+            const uint32_t ip = floating_ip_of(services, i);
+            if (ip == 0 || ip != floating_ip_of(services, j))
+                continue;
+            sim_break(sim, "invariant 86: on m%u, Services f%u and f%u have one address",
+                      node->index, j, i);
+            return false;
+        }
+    return true;
+}
+
 /* Returns true if the node thinks that it holds the address of Service `number`. */
 static bool holds(struct sim_node *node, uint32_t number)
 {
-    char name[16];
     struct arena arena;
-    (void)snprintf(name, sizeof(name), "f%u", number);
     const struct services *services = core_services(node->core);
-    const struct service *service = services_find(services, "kube-public", name);
-    if (service == NULL || service->floating_ip == 0)
+    const uint32_t ip = floating_ip_of(services, number);
+    if (ip == 0)
         return false;
     arena_init(&arena, SIZE_MAX);
-    const struct floating_choice choice =
-        floating_choose(core_floating_nodes(node->core, &arena),
-                        services_floating_at(services, service->floating_ip));
+    const struct floating_choice choice = floating_choose(core_floating_nodes(node->core, &arena),
+                                                          services_floating_at(services, ip));
     arena_fini(&arena);
     return choice.node == node->node_id;
 }
@@ -87,8 +118,11 @@ static bool await_holders(struct trial *trial, const struct trial *before, const
     struct sim *sim = trial->sim;
     const uint64_t give_up_ms = sim->now_ms + AGREE_MS_MAX;
     while (sim->now_ms < give_up_ms && sim_run_until(sim, sim->now_ms + POLL_MS)) {
-        for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (uint32_t i = 0; i < sim->options.nodes; i++) {
             act_as_agent(trial, &sim->nodes[i]);
+            if (!check_sharing(sim, &sim->nodes[i]))
+                return false;
+        }
         bool done = find_holders(trial);
         for (uint32_t number = 0; done && before != NULL && number < SERVICES_COUNT; number++) {
             const uint32_t old = before->holders[number];
@@ -114,14 +148,17 @@ static void create_services(struct sim *sim)
                         .key = "addresspools.shoal.dev//lan",
                         .manifest =
                             "{apiVersion: shoal.dev/v1, kind: AddressPool, metadata: {name: lan}, "
-                            "spec: {addresses: [172.16.0.200-172.16.0.203]}}"});
+                            "spec: {addresses: [172.16.0.200-172.16.0.205]}}"});
     for (uint32_t number = 0; number < SERVICES_COUNT; number++) {
-        (void)snprintf(key, sizeof(key), "services/kube-public/f%u", number);
-        (void)snprintf(manifest, sizeof(manifest),
-                       "{apiVersion: v1, kind: Service, metadata: {name: f%u, namespace: "
-                       "kube-public, annotations: {shoal.dev/floating-address: 172.16.0.200}}, "
-                       "spec: {type: LoadBalancer, ports: [{port: 80}]}}",
-                       number);
+        (void)snprintf(key, sizeof(key), "services/%s/f%u",
+                       floating_services[number].namespace_name, number);
+        (void)snprintf(
+            manifest, sizeof(manifest),
+            "{apiVersion: v1, kind: Service, metadata: {name: f%u, namespace: "
+            "%s, annotations: {shoal.dev/floating-address: 172.16.0.200, "
+            "metallb.io/allow-shared-ip: '%s'}}, spec: {type: LoadBalancer, ports: [{port: %u}]}}",
+            number, floating_services[number].namespace_name, floating_services[number].sharing_key,
+            floating_services[number].port);
         request_to_core(sim, &sim->nodes[number % sim->options.nodes],
                         &(struct user_write){.verb = CORE_APPLY, .key = key, .manifest = manifest});
     }

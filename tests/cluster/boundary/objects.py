@@ -137,6 +137,7 @@ STRINGS = {
     ("Variable", "expression"): lambda i, n: "true".ljust(n),
     ("AuditAnnotation", "valueExpression"): lambda i, n: "null".ljust(n),
     ("ServiceReference", "path"): lambda i, n: "/x" * max(n // 2, 1),
+    ("ServiceSpec", "loadBalancerSourceRanges"): lambda i, n: f"198.18.{i % 256}.0/24".ljust(n),
     ("IPBlock", "except"): lambda i, n: f"198.18.{i % 256}.7/32",
     ("ObjectMeta", "name"): lambda i, n: padded(f"x{i}", min(n, 50)),  # every kind allows that many
     ("ObjectMeta", "finalizers"): FORMATS["qualified"][1],
@@ -302,6 +303,8 @@ def reach(site):
                 holder.pop(other, None)
         if owner == "MetricSpec" and key in choices:
             holder["type"] = key.capitalize()
+        if key == "loadBalancerSourceRanges":
+            holder["type"] = "LoadBalancer"
         if step is site.route[-1]:
             return document, holder
         if not holder.get(key):

@@ -648,6 +648,76 @@ START_TEST(the_older_service_keeps_a_permitted_floating_address)
 }
 END_TEST
 
+/* A Service on 192.0.2.8. `spec` has the members before "type". */
+static void put_sharing(struct world *world, const char *namespace_name, const char *name,
+                        uint8_t age, const char *sharing_key, const char *spec)
+{
+    char key[100], body[1000];
+    (void)snprintf(key, sizeof(key), "services/%s/%s", namespace_name, name);
+    (void)snprintf(body, sizeof(body),
+                   "{'metadata':{'annotations':{'metallb.io/allow-shared-ip':'%s',"
+                   "'shoal.dev/floating-address':'192.0.2.8'},'name':'%s','namespace':'%s'},"
+                   "'spec':{%s,'type':'LoadBalancer'}}",
+                   sharing_key, name, namespace_name, spec);
+    put_quoted(world, key, age, age, body);
+}
+
+#define TCP_53          "'ports':[{'port':53}]"
+#define UDP_53          "'ports':[{'port':53,'protocol':'UDP'}]"
+#define LOCAL(selector) "'externalTrafficPolicy':'Local','selector':{" selector "},"
+
+static const struct {
+    const char *first_key, *first_spec, *namespace_name, *key, *spec;
+    bool shares;
+} sharings[] = {
+    {"k", TCP_53, "default", "k", UDP_53, true},
+    {"k", LOCAL("'a':'1'") TCP_53, "default", "k", LOCAL("'a':'1'") UDP_53, true},
+    {"k", TCP_53, "shop", "k", UDP_53, false},
+    {"k", TCP_53, "default", "other", UDP_53, false},
+    {"", TCP_53, "default", "", UDP_53, false},
+    {"k", TCP_53, "default", "k", "'ports':[{'port':54},{'port':53}]", false},
+    {"k", TCP_53, "default", "k", LOCAL("'a':'1'") UDP_53, false},
+    {"k", LOCAL("'a':'1'") TCP_53, "default", "k", LOCAL("'a':'2'") UDP_53, false},
+    {"k", LOCAL("'a':'1','b':'1'") TCP_53, "default", "k", LOCAL("'a':'1'") UDP_53, false},
+    {"k", LOCAL("") TCP_53, "default", "k", LOCAL("") UDP_53, false},
+};
+
+START_TEST(compatible_services_share_a_floating_address)
+{
+    struct world world = begin();
+    put_pool(&world, 1, "'addresses':['192.0.2.8']");
+    put_sharing(&world, "default", "z", 2, sharings[_i].first_key, sharings[_i].first_spec);
+    put_sharing(&world, sharings[_i].namespace_name, "a", 3, sharings[_i].key, sharings[_i].spec);
+    const struct services *services = look(&world);
+    const struct floating_address *address = services_floating_at(services, LAN(8));
+    const struct service *second = services_find(services, sharings[_i].namespace_name, "a");
+    ck_assert_str_eq(floating_service_at(address, MODEL_PROTOCOL_TCP, 53)->name, "z");
+    ck_assert(second->floating_taken != sharings[_i].shares);
+    ck_assert_ptr_eq(floating_service_at(address, MODEL_PROTOCOL_UDP, 53),
+                     sharings[_i].shares ? second : NULL);
+    remove_service(&world, "services/default/z", 2, 30);
+    ck_assert_ptr_eq(services_floating_at(look(&world), LAN(8))->service, second);
+    ck_assert_ptr_null(second->next_sharing);
+    end(&world);
+}
+END_TEST
+
+START_TEST(the_services_of_an_address_are_limited)
+{
+    struct world world = begin();
+    char name[16], spec[64];
+    put_pool(&world, 1, "'addresses':['192.0.2.8']");
+    for (int i = 0; i <= FLOATING_SERVICES_MAX; i++) {
+        (void)snprintf(name, sizeof(name), "s%d", i);
+        (void)snprintf(spec, sizeof(spec), "'ports':[{'port':%d}]", 1000 + i);
+        put_sharing(&world, "default", name, (uint8_t)(2 + i), "k", spec);
+        ck_assert(services_find(look(&world), "default", name)->floating_taken ==
+                  (i == FLOATING_SERVICES_MAX));
+    }
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/service/services");
@@ -672,6 +742,9 @@ int main(void)
     tcase_add_test(tcase, each_namespace_has_its_own_budget);
     tcase_add_test(tcase, the_strictest_pool_decides);
     tcase_add_test(tcase, the_older_service_keeps_a_permitted_floating_address);
+    tcase_add_loop_test(tcase, compatible_services_share_a_floating_address, 0,
+                        sizeof(sharings) / sizeof(sharings[0]));
+    tcase_add_test(tcase, the_services_of_an_address_are_limited);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

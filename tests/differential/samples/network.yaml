@@ -14,6 +14,17 @@ services:
     headless-without-selector: {spec: {clusterIP: None, selector: null}}
     external-name: {spec: {type: ExternalName, externalName: example.com, selector: null, ports: null}}
     load-balancer: {spec: {type: LoadBalancer, ports: [{port: 8081}]}}
+    source-ranges: {spec: {type: LoadBalancer, ports: [{port: 8081}], loadBalancerSourceRanges: [10.0.0.0/8, "2001:db8::/32"]}}
+    source-ranges-invalid: {spec: {type: LoadBalancer, ports: [{port: 8081}], loadBalancerSourceRanges: [10.0.0.0/8, 10.0.0.1, ""]}}
+    source-ranges-of-cluster-ip: {spec: {loadBalancerSourceRanges: [10.0.0.0/8]}}
+    source-annotation:
+      metadata: {annotations: {&ranges service.beta.kubernetes.io/load-balancer-source-ranges: "10.0.0.0/8, 192.0.2.0/24"}}
+      spec: {type: LoadBalancer, ports: [{port: 8081}]}
+    source-annotation-invalid: {metadata: {annotations: {*ranges : "10.0.0.0/8,"}}, spec: {type: LoadBalancer, ports: [{port: 8081}]}}
+    source-annotation-of-cluster-ip: {metadata: {annotations: {*ranges : ""}}}
+    shared-address:
+      metadata: {annotations: {metallb.io/allow-shared-ip: a}}
+      spec: {type: LoadBalancer, ports: [{port: 8081}]}
     foreign-address: {spec: {clusterIP: 192.0.2.1}}
     full:
       spec:

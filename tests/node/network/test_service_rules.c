@@ -508,6 +508,73 @@ START_TEST(udp_clients_resume_when_removed_rules_are_restored)
 }
 END_TEST
 
+static const struct {
+    struct podnet_source source;
+    bool admits_world, admits_pod;
+} sources[] = {
+    {{0x0a4d0101, 32}, true, false},  {{0x0a4d0100, 31}, true, false},
+    {{0x0a4d0102, 31}, false, false}, {{0, 1}, true, true},
+    {{0x80000000, 1}, false, false},  {{0, 0}, false, true},
+};
+
+static void expect_client(struct fixture *fixture, int from, bool is_admitted)
+{
+    if (is_admitted)
+        ck_assert_int_eq(share_of_first(fixture, from, &fixture->node_address, 8000, 1), 1);
+    else
+        ck_assert(netns_is_unreachable(from, &fixture->node_address, 8000));
+}
+
+/* Iteration 0 has a frontend on all addresses, and iteration 1 one on a single address. */
+START_TEST(a_restricted_frontend_drops_other_clients)
+{
+    struct fixture fixture;
+    struct error error = ERROR_INIT;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    frontend.ip = _i == 0 ? 0 : number_of(&fixture.node_address);
+    frontend.restricted = true;
+    set(&fixture, 1, &frontend);
+    expect_client(&fixture, fixture.node, false);
+    frontend.sources_count = 1;
+    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
+        frontend.sources = &sources[i].source;
+        if (i % 2 == 1) /* Rewrite the table instead of updating it. */
+            podnet_begin_frontends(fixture.network);
+        set(&fixture, 1, &frontend);
+        ck_assert_int_eq(podnet_sync_frontends(fixture.network, &error), 0);
+        expect_client(&fixture, fixture.world, sources[i].admits_world);
+        expect_client(&fixture, fixture.client, sources[i].admits_pod);
+    }
+    ck_assert_int_eq(system("nft list ruleset >/dev/null"), 0);
+    frontend.restricted = false;
+    frontend.sources_count = 0;
+    set(&fixture, 1, &frontend);
+    expect_client(&fixture, fixture.world, true);
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(a_restriction_ends_the_udp_flows_of_other_clients)
+{
+    struct fixture fixture;
+    set_up(&fixture, SOCK_DGRAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    frontend.ip = 0;
+    frontend.protocol = IPPROTO_UDP;
+    set(&fixture, 1, &frontend);
+    int client = netns_client(fixture.world, &fixture.node_address, 8000);
+    expect_datagram(client, fixture.listeners[0]);
+    frontend.restricted = true;
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(send(client, "xx", 2, 0), 2);
+    char data[2];
+    while (poll(&(struct pollfd){.fd = fixture.listeners[0], .events = POLLIN}, 1, 200) == 1)
+        ck_assert_int_eq(recv(fixture.listeners[0], data, sizeof(data), 0), 1);
+    tear_down(&fixture);
+}
+END_TEST
+
 static struct podnet_frontend all_ports(struct fixture *fixture, size_t backends_count)
 {
     struct podnet_frontend frontend = virtual_port(fixture, backends_count);
@@ -786,6 +853,8 @@ int main(void)
     tcase_add_test(tcase, many_udp_clients_follow_a_backend_change);
     tcase_add_loop_test(tcase, udp_clients_follow_a_floating_address, 0, 3);
     tcase_add_test(tcase, udp_clients_resume_when_removed_rules_are_restored);
+    tcase_add_loop_test(tcase, a_restricted_frontend_drops_other_clients, 0, 2);
+    tcase_add_test(tcase, a_restriction_ends_the_udp_flows_of_other_clients);
     tcase_add_test(tcase, all_ports_are_open_only_to_the_node_and_its_pods);
     tcase_add_test(tcase, udp_clients_of_all_ports_follow_backend_changes);
     tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);

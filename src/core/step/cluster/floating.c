@@ -212,11 +212,12 @@ static const struct holder *holder_of(const struct floating_nodes *nodes,
 
 /* With externalTrafficPolicy Local, only nodes with a ready endpoint are candidates. */
 static const struct holder *choose_local(const struct floating_nodes *nodes,
-                                         const struct floating_address *address)
+                                         const struct floating_address *address,
+                                         const struct service *service)
 {
     const struct holder *best = NULL;
-    for (size_t i = 0; i < address->service->endpoints_count; i++) {
-        const struct service_endpoint *endpoint = &address->service->endpoints[i];
+    for (size_t i = 0; i < service->endpoints_count; i++) {
+        const struct service_endpoint *endpoint = &service->endpoints[i];
         const struct holder *holder = endpoint->ready ? holder_of(nodes, endpoint) : NULL;
         if (holder != NULL && can_serve(holder, address))
             best = prefer(best, holder, address->ip);
@@ -229,6 +230,9 @@ struct floating_choice floating_choose(const struct floating_nodes *nodes,
 {
     const struct service *service = address->service;
     const struct holder *best = NULL;
+    /* Services that share an address have the same policy and pods, unless one is over budget. */
+    while (service != NULL && service->over_budget && service->next_sharing != NULL)
+        service = service->next_sharing;
     if (floating_is_reserved(nodes, address->ip))
         return (struct floating_choice){.problem = FLOATING_RESERVED};
     for (size_t i = 0; i < nodes->holders_count; i++)
@@ -237,7 +241,7 @@ struct floating_choice floating_choose(const struct floating_nodes *nodes,
     if (best == NULL)
         return (struct floating_choice){.problem = FLOATING_NO_LINK};
     if (service != NULL && service->spec->external_local)
-        best = choose_local(nodes, address);
+        best = choose_local(nodes, address, service);
     if (best == NULL || (service != NULL && service->over_budget))
         return (struct floating_choice){.problem = FLOATING_NO_ENDPOINTS};
     struct floating_choice choice = {.node = best->node};

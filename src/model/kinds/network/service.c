@@ -4,6 +4,7 @@
 #include "base/address.h"
 #include "base/integer.h"
 #include "base/json_list.h"
+#include "base/json_text.h"
 #include "kinds/common.h"
 #include "model/decode/service.h"
 #include "model/decode/service_range.h"
@@ -163,6 +164,44 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                          "ignored: the type is not LoadBalancer");
 }
 
+static void check_source_ranges(struct model_checker *checker, const json_t *object,
+                                const struct model_path *path)
+{
+    const bool is_field = json_array_size(field_at(object, "spec.loadBalancerSourceRanges")) > 0;
+    /* Kubernetes' causes have the name of the Go field. */
+    const char *name =
+        model_check_is_manifest(checker) ? "loadBalancerSourceRanges" : "LoadBalancerSourceRanges";
+    const struct model_path *field = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), name);
+    const struct model_path *annotation =
+        MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"),
+                           MODEL_ANNOTATION_SOURCE_RANGES);
+    /* Version 0.2.0 stored the annotation without checking it. */
+    void (*report)(struct model_checker *, const struct model_path *, enum model_reason,
+                   const char *, ...) = is_field ? model_check_report : model_check_ratcheted;
+    const struct model_path *at = is_field ? field : annotation;
+    json_auto_t *ranges = model_service_source_ranges(object);
+    const size_t count = json_array_size(ranges);
+    size_t ipv6_count = 0;
+    if (!is(json_object_get(object, "spec"), "type", "LoadBalancer") &&
+        (is_field || json_object_get(field_at(object, "metadata.annotations"),
+                                     MODEL_ANNOTATION_SOURCE_RANGES) != NULL))
+        report(checker, at, MODEL_REASON_FORBIDDEN, "is allowed only when type is LoadBalancer");
+    if (count > MODEL_SOURCE_RANGES_MAX && !is_field)
+        report(checker, at, MODEL_REASON_INVALID, "must have at most %d ranges",
+               MODEL_SOURCE_RANGES_MAX);
+    for (size_t i = 0; i < count; i++) {
+        const char *text = json_text(json_array_get(ranges, i));
+        const struct model_path *item = MODEL_PATH_INDEX(field, i);
+        if (model_subnet_is_ipv6(text))
+            ipv6_count++;
+        else if (!model_subnet_parse(text, &(struct model_subnet){0, 0}))
+            report(checker, is_field ? item : at, MODEL_REASON_INVALID,
+                   "'%.*s' must be a CIDR, such as 192.0.2.0/24", MODEL_SHOWN_CHARS_MAX, text);
+    }
+    if (count > 0 && ipv6_count == count)
+        model_check_warn(checker, at, "has no IPv4 range, so it blocks all clients");
+}
+
 static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const json_t *spec = json_object_get(object, "spec");
@@ -179,6 +218,7 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
         (!all_ports || has_node_ports(spec)) && model_check_has_no_errors(checker))
         model_check_report(checker, MODEL_PATH_KEY(at, "ports"), MODEL_REASON_REQUIRED,
                            "is required, for example [{port: 80}]");
+    check_source_ranges(checker, object, path);
     model_check_foreign_annotations(checker, object, false, path);
 }
 
@@ -256,7 +296,7 @@ static const struct model_schema_field service_spec[] = {
     {.name = "loadBalancerSourceRanges",
      .type = MODEL_TYPE_STRING,
      .shape = MODEL_SHAPE_LIST,
-     MODEL_REJECT("clients cannot be filtered by address")},
+     .items_max = MODEL_SOURCE_RANGES_MAX},
     {.name = "externalName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_DNS_NAME},
     {.name = "externalTrafficPolicy", MODEL_ONE_OF(policies)},
     {.name = "healthCheckNodePort",

@@ -7,12 +7,24 @@
 #include "base/ranges.h"
 #include "service/service.h"
 
-/* An address in use. It belongs either to one Service, or to the Ingresses, the API or both. */
+/* An address in use. It belongs either to Services of one namespace, or to the Ingresses, the API
+ * or both. */
 struct floating_address {
     uint32_t ip;
     bool ingress, api;
-    const struct service *service; /* NULL if `ingress` or `api` is set. */
+    const struct service *service; /* The oldest. NULL if `ingress` or `api` is set. */
 };
+
+/* Maximum Services on one address. Each is compared with all the others. */
+#define FLOATING_SERVICES_MAX 64
+
+/* Returns NULL if a Service with this spec can have the address beside its other Services, or else
+ * why not, as in "ADDRESS is used by ...". The text names no namespace or Service. */
+const char *floating_sharing_obstacle(const struct floating_address *address,
+                                      const struct model_service *spec);
+/* Returns the Service that has this port of the address, or NULL. */
+const struct service *floating_service_at(const struct floating_address *address,
+                                          enum model_protocol protocol, uint16_t port);
 
 /* Returns the addresses in use, sorted. */
 const struct floating_address *services_floating(const struct services *services,

@@ -60,9 +60,11 @@ struct service {
     const uint16_t *node_ports, *balancer_ports;
     bool port_taken;
     /* The floating address in host byte order, or 0. If the spec has one and this is 0, either an
-     * older Service has it, which sets `floating_taken`, or no AddressPool permits it. */
+     * older Service has it and cannot share it, which sets `floating_taken`, or no AddressPool
+     * permits it. */
     uint32_t floating_ip;
     bool floating_taken;
+    const struct service *next_sharing;       /* The next newer Service on that address, or NULL. */
     const struct service_endpoint *endpoints; /* Sorted by pod UID. */
     size_t endpoints_count;
     /* The Service has no endpoints or host ports, because Services that sort before it by name used

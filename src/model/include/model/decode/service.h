@@ -11,11 +11,16 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "model/decode/network_policy.h"
 #include "model/types.h"
 
 #define MODEL_NODE_PORT_MIN     30000
 #define MODEL_NODE_PORT_MAX     32767
 #define MODEL_SERVICE_PORTS_MAX 100
+#define MODEL_SOURCE_RANGES_MAX 256 /* Each is a kernel element for each port. */
+
+/* The predecessor of loadBalancerSourceRanges, with commas between the ranges. */
+#define MODEL_ANNOTATION_SOURCE_RANGES "service.beta.kubernetes.io/load-balancer-source-ranges"
 
 /* With "true", the cluster IP forwards every port to the same port of the selected pods. */
 #define MODEL_ANNOTATION_ALL_PORTS "shoal.dev/all-ports"
@@ -71,13 +76,31 @@ struct model_service {
     /* The stored floating address of a LoadBalancer, in host byte order, or 0. A Service that has
      * one does not use its ports on the nodes' own addresses. */
     uint32_t floating_ip;
-    bool floating_is_requested; /* loadBalancerIP names that address. */
+    bool floating_is_requested; /* `model_service_address_request` names that address. */
+    const char *sharing_key;    /* MetalLB's annotation allow-shared-ip; "" if there is none. */
+    /* A LoadBalancer that accepts only clients in `sources`, which are distinct and none of which
+     * is 0.0.0.0/0. There may be none, because IPv6 and invalid ranges match no client. */
+    bool restricts_sources;
+    const struct model_subnet *sources;
+    size_t sources_count;
 
     void *memory;
 };
 
+/* A Service's request for a particular floating address. */
+struct model_address_request {
+    const char *field; /* The path of the field or annotation; NULL if there is no request. */
+    uint32_t ip;       /* Its first IPv4 address in host byte order; 0 if it has none. */
+    bool has_others;   /* It or another such field has further addresses. */
+};
+/* Reads the annotations of MetalLB and kube-vip, and then loadBalancerIP. Accepts NULL. */
+struct model_address_request model_service_address_request(const json_t *service);
+
 /* Returns true if a Service has MODEL_ANNOTATION_ALL_PORTS set to "true". */
 bool model_service_wants_all_ports(const json_t *service);
+/* Returns a new array of the trimmed strings in a Service's loadBalancerSourceRanges, or else in
+ * its MODEL_ANNOTATION_SOURCE_RANGES. Stops after the first one beyond MODEL_SOURCE_RANGES_MAX. */
+json_t *model_service_source_ranges(const json_t *service);
 /* `canonical` is one canonical Service. */
 int model_service_decode(struct bytes canonical, struct model_service *ret_service,
                          struct error *error);

@@ -172,6 +172,11 @@ struct podnet_backend {
  * send to the address, and keeps the port. Its own port and those of its backends must be 0, and it
  * must not be sticky. */
 #define PODNET_ALL_PORTS 0
+/* The clients in a subnet, in host byte order. With a `prefix_bits` of 0: this host's pods. */
+struct podnet_source {
+    uint32_t network;
+    uint8_t prefix_bits;
+};
 /* A Service address and port that is load-balanced across backends. */
 struct podnet_frontend {
     /* In host byte order. 0 means every host address except loopback. For port 53, the gateway IP
@@ -190,6 +195,11 @@ struct podnet_frontend {
     bool masqueraded;
     const struct podnet_backend *backends; /* If empty, connections are refused. */
     size_t backends_count;
+    /* Drop new connections unless they come from one of `sources`, which must be distinct. Not for
+     * PODNET_ALL_PORTS. */
+    bool restricted;
+    const struct podnet_source *sources;
+    size_t sources_count;
     bool held;     /* New connections wait in the hold queue (network/holding.h). */
     bool rejected; /* Output: a host process already listens on this port. */
 };

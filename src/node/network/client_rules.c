@@ -1,4 +1,13 @@
-/* Builds the nftables rules that make client IP affinity expire. A new client is assigned to a
+/* Builds the nftables rules of Services that depend on the client's address. */
+#include <stdio.h>
+#include <string.h>
+
+#include <arpa/inet.h>
+
+#include "nft.h"
+#include "podnet_internal.h"
+
+/* ---- Affinity. These rules make client IP affinity expire. A new client is assigned to a
  * random group, until it has opened no connection for the timeout. The rules in service_rules.c
  * give each group its own part of the buckets. In `nft list ruleset` syntax, where CLIENT stands
  * for `ip saddr . ip daddr . meta l4proto . th dport`:
@@ -16,10 +25,6 @@
  * A timeout is part of a rule, so each timeout needs a chain. These chains stay until the table is
  * rewritten. While @clients is full, new clients get no group, and their affinity does not expire.
  */
-#include <stdio.h>
-
-#include "nft.h"
-#include "podnet_internal.h"
 
 #define CLIENTS_MAX 65536
 /* The first of the five registers for a key of `clients_set`. The lower ones hold the frontend. */
@@ -107,4 +112,98 @@ void podnet_put_timeout(struct nft *nft, const struct frontend *frontend, bool a
     (void)snprintf(chain, sizeof(chain), "timeout-%u", timeout_s);
     put_chain(nft, chain, timeout_s);
     nft_element_add(nft, timeouts_map.name, &element);
+}
+
+/* ---- Source ranges. These rules limit a frontend to clients in some subnets. In `nft list
+ * ruleset` syntax, where FRONTEND stands for `ip daddr . meta l4proto . th dport`:
+ *
+ *   chain virtual {   # the same in the chain "node", with 0.0.0.0 as the address
+ *       FRONTEND @restricted jump virtual-sources
+ *       ... }
+ *   chain virtual-sources {
+ *       FRONTEND . ip saddr & 255.255.255.0 . 24 @sources return   # for each length from 32 to 1
+ *       iifname "sh*" FRONTEND . 0.0.0.0 . 0 @sources return
+ *       drop }
+ *
+ * A set of intervals would need only one rule, but with several fields it requires Linux 5.6. These
+ * are NAT chains, so only the first packet of a connection pays for the lookups. */
+
+static const struct nft_set restricted_set = {
+    .name = "restricted",
+    .key_type = NFT_TYPE_3(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT),
+    .key_bytes = 12};
+
+static const struct nft_set sources_set = {
+    .name = "sources",
+    .key_type =
+        NFT_TYPE_2(NFT_TYPE_4(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT, NFT_TYPE_ADDRESS),
+                   NFT_TYPE_MARK),
+    .key_bytes = 20};
+
+struct source_key {
+    struct frontend_key frontend;
+    uint32_t network;
+    uint32_t prefix_bits; /* Host byte order. */
+};
+
+/* Loads the key of the packet's frontend in `chain` into registers 0 to 2. */
+static void load_frontend(struct nft *nft, const char *chain)
+{
+    if (strcmp(chain, "virtual") == 0)
+        nft_load_address(nft, NFT_DESTINATION, 0);
+    else
+        nft_load_value(nft, &(uint32_t){0}, sizeof(uint32_t), 0);
+    nft_load_protocol(nft, 1);
+    nft_load_port(nft, NFT_DESTINATION, 2);
+}
+
+void podnet_put_source_sets(struct nft *nft)
+{
+    nft_set(nft, &restricted_set);
+    nft_set(nft, &sources_set);
+}
+
+void podnet_check_source(struct nft *nft, const char *chain)
+{
+    char name[NFT_CHAIN_NAME_BYTES];
+    (void)snprintf(name, sizeof(name), "%s-sources", chain);
+    nft_chain(nft, &(struct nft_chain){.name = name});
+    for (uint32_t bits = 33; bits-- > 0;) {
+        nft_rule_begin(nft, name);
+        if (bits == 0)
+            nft_match_input(nft, PODNET_LINK_PREFIX);
+        load_frontend(nft, chain);
+        if (bits == 0)
+            nft_load_value(nft, &bits, sizeof(bits), 3);
+        else
+            nft_load_subnet(nft, NFT_SOURCE, (uint8_t)bits, 3);
+        nft_load_value(nft, &bits, sizeof(bits), 4);
+        nft_match_set(nft, sources_set.name, 0, true);
+        nft_verdict(nft, NFT_RETURN, NULL);
+        nft_rule_end(nft);
+    }
+    nft_rule_begin(nft, name);
+    nft_verdict(nft, NF_DROP, NULL);
+    nft_rule_end(nft);
+    nft_rule_begin(nft, chain);
+    load_frontend(nft, chain);
+    nft_match_set(nft, restricted_set.name, 0, true);
+    nft_verdict(nft, NFT_JUMP, name);
+    nft_rule_end(nft);
+}
+
+void podnet_put_sources(struct nft *nft, const struct frontend *frontend, bool add)
+{
+    void (*put)(struct nft *, const char *, const struct nft_element *) =
+        add ? nft_element_add : nft_element_delete;
+    struct source_key key = {.frontend = podnet_frontend_key(frontend)};
+    key.frontend.ip =
+        htonl(frontend->ip); /* The chain "node" also precedes `inside_only` frontends. */
+    put(nft, restricted_set.name,
+        &(struct nft_element){.key = &key, .key_bytes = sizeof(key.frontend)});
+    for (size_t i = 0; i < frontend->sources_count; i++) {
+        key.network = htonl(frontend->sources[i].network);
+        key.prefix_bits = frontend->sources[i].prefix_bits;
+        put(nft, sources_set.name, &(struct nft_element){.key = &key, .key_bytes = sizeof(key)});
+    }
 }
