@@ -19,7 +19,7 @@ enum redirect_verdict redirect_advance(struct redirect_chain *chain, int status,
     if (http_url_resolve(&chain->url, buf_text(&escaped), &next, &ERROR_INIT) < 0 ||
         strcmp(next.host, chain->url.host) != 0)
         return REDIRECT_FINAL;
-    if (++chain->redirects_count == REDIRECT_REQUESTS_MAX)
+    if (++chain->redirects_count == REDIRECT_CHAIN_MAX)
         return REDIRECT_TOO_MANY;
     chain->was_absolute |=
         strncasecmp(location, "http:", 5) == 0 || strncasecmp(location, "https:", 6) == 0;

@@ -4,7 +4,7 @@
 
 #include "http1/url.h"
 
-#define REDIRECT_REQUESTS_MAX 10
+#define REDIRECT_CHAIN_MAX 10 /* Requests, including the first. */
 
 /* The current request. Its host never changes. */
 struct redirect_chain {
