@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "model/decode/service.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
@@ -14,11 +15,13 @@
 /* ---- Errors and warnings */
 
 /* Returns the length of the part of the path that Kubernetes reports. For labels and annotations,
- * that is the map, without the key. */
+ * that is the map, without the key, unless Kubernetes validates the meaning of that key. */
 static size_t reported_length(const char *path)
 {
     static const char *const maps[] = {".labels[", ".annotations[", ".matchLabels[", ".selector[",
                                        ".nodeSelector["};
+    if (strcmp(path, "metadata.annotations[" MODEL_ANNOTATION_SOURCE_RANGES "]") == 0)
+        return strlen(path);
     for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++) {
         const char *found = strstr(path, maps[i]);
         if (found != NULL)
