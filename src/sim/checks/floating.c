@@ -20,7 +20,8 @@
 #define POOL_NETWORK  0xac100000u /* 172.16.0.0/24 */
 #define OTHER_NETWORK 0xac100100u
 
-/* All Services store the same address. Only the first two can share one. */
+/* The first three Services store one address, and the rest another. Only the first two can share.
+ */
 static const struct {
     const char *namespace_name, *sharing_key;
     unsigned port;
@@ -155,10 +156,10 @@ static void create_services(struct sim *sim)
         (void)snprintf(
             manifest, sizeof(manifest),
             "{apiVersion: v1, kind: Service, metadata: {name: f%u, namespace: "
-            "%s, annotations: {shoal.dev/floating-address: 172.16.0.200, "
+            "%s, annotations: {shoal.dev/floating-address: 172.16.0.%u, "
             "metallb.io/allow-shared-ip: '%s'}}, spec: {type: LoadBalancer, ports: [{port: %u}]}}",
-            number, floating_services[number].namespace_name, floating_services[number].sharing_key,
-            floating_services[number].port);
+            number, floating_services[number].namespace_name, 200 + number / 3,
+            floating_services[number].sharing_key, floating_services[number].port);
         request_to_core(sim, &sim->nodes[number % sim->options.nodes],
                         &(struct user_write){.verb = CORE_APPLY, .key = key, .manifest = manifest});
     }
