@@ -571,6 +571,7 @@ struct copy_step {
 
 #define IS(path, text) "test \"$(cat " path ")\" = " text " && "
 #define RESCUED(text)  "grep -qx " text " .shoal-files/replaced/* && "
+#define DEEP           "d=d; while test ${#d} -lt 511; do d=$d/d; done; "
 
 static const struct copy_step copy_histories[][4] = {
     /* Only changes of the files arrive. */
@@ -604,6 +605,11 @@ static const struct copy_step copy_histories[][4] = {
       ": >1 && { echo '{\"versions\":{},\"files\":{'; i=0; while test $i -lt 1024; do i=$((i+1)); "
       "echo \"\\\"$i\\\":1,\"; done; echo '\"f\":1}}'; } >.shoal-files/index && "},
      {"a", "", NULL, "f=2", IS("f", "2") "test -e 1 && "}},
+    /* So is a path that is deeper than any copy. */
+    {{"a", "", NULL, "f=1",
+      DEEP "mkdir -p $d && : >$d/g && echo '{\"versions\":{},\"files\":{\"'$d'/g\":1}}' "
+           ">.shoal-files/index && "},
+     {"a", "", NULL, "f=2", DEEP IS("f", "2") "test -e $d/g && "}},
     /* Links and a forged index lead nowhere outside the volume. */
     {{"a", "", NULL, "d/f=1 g=1",
       "rm -r d g && mkdir outside && ln -s ../outside d && ln -s ../outside/victim g && echo "

@@ -267,6 +267,15 @@ static int check_canceled(const struct copying *copying, struct error *error)
                : 0;
 }
 
+/* Only a forged index has such a path. Removing its parents would take quadratic time. */
+static bool is_too_deep(const char *path)
+{
+    size_t depth = 0;
+    for (; *path != '\0'; path++)
+        depth += *path == '/';
+    return depth >= COPY_DEPTH_MAX;
+}
+
 /* Deletions come first, because a file may take the place of a directory, and vice versa. */
 static int apply_changes(const struct copying *copying, bool is_new_writer, struct error *error)
 {
@@ -277,7 +286,7 @@ static int apply_changes(const struct copying *copying, bool is_new_writer, stru
             continue;
         if (check_canceled(copying, error) < 0)
             return -1;
-        if (delete_copy(copying, path) < 0)
+        if (!is_too_deep(path + strlen(copying->prefix)) && delete_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot delete %.200s", path);
         (void)json_object_del(copying->files, path);
     }
