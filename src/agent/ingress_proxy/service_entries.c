@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
+#include "dns/resolve.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
 
@@ -198,6 +199,15 @@ static void send_tasks(const struct service *service, const struct dns_name *nam
         send_name(&tasks, &records, frames);
 }
 
+static void send_dotted(const struct dns_name *name, struct buf *frames)
+{
+    struct dns_name marker;
+    buf_auto_t records = BUF_INIT;
+    put_name(&records, DNS_TYPE_PTR, name);
+    if (name_below(DNS_DOTTED_LABEL, name, &marker))
+        send_name(&marker, &records, frames);
+}
+
 static void send_alias(const struct service *service, const struct dns_name *name,
                        struct buf *frames)
 {
@@ -270,6 +280,8 @@ void table_entries_of_service(const struct service *service, bool backends, stru
         send_address(service, &name, frames);
     if (service->spec->has_tasks_name)
         send_tasks(service, &name, frames);
+    if (service->spec->has_dotted_name)
+        send_dotted(&name, frames);
     for (size_t i = 0; i < service->spec->ports_count; i++) {
         send_port(service, i, &name, frames);
         if (backends && service->spec->ports[i].protocol == MODEL_PROTOCOL_TCP)

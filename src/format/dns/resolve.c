@@ -196,6 +196,32 @@ static bool find_dashed(const struct dns_zone *zone, const struct dns_domains *d
     return dns_zone_find(zone, ret_name, &records) && records.size_bytes > 0;
 }
 
+/* Finds the Service "my-db" for "my.db.NAMESPACE.svc...", if it has DNS_DOTTED_LABEL. Otherwise a
+ * Service "example-com" would hide example.com. */
+static bool find_dotted(const struct dns_zone *zone, const struct dns_domains *domains,
+                        const struct dns_name *name, struct dns_name *ret_name)
+{
+    struct dns_name parent, label, marker;
+    struct bytes records;
+    const size_t count = dns_name_labels_count(name);
+    const size_t parent_count = dns_name_labels_count(&domains->services) + 1;
+    if (count < parent_count + 2)
+        return false;
+    dns_name_parent(name, count - parent_count, &parent);
+    const size_t length = (size_t)name->size_bytes - parent.size_bytes - 1;
+    if (length > DNS_LABEL_BYTES_MAX)
+        return false;
+    *ret_name = *name;
+    ret_name->data[0] = (uint8_t)length;
+    for (size_t i = 1; i <= length; i++)
+        if (name->data[i] == '_')
+            ret_name->data[i] = '-';
+    for (size_t at = 1 + (size_t)name->data[0]; at <= length; at += 1 + (size_t)name->data[at])
+        ret_name->data[at] = '-';
+    return dns_name_parse(DNS_DOTTED_LABEL, &label) &&
+           dns_name_join(&label, 1, ret_name, &marker) && dns_zone_find(zone, &marker, &records);
+}
+
 /* Answers `query` with the records of `name`, which must be in the zone. The queried name may be an
  * alias of `name`. */
 static bool answer_locally(const struct dns_zone *zone, const struct dns_domains *domains,
@@ -301,7 +327,8 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     *ret_plan = (struct dns_plan){.kind = DNS_PLAN_RELAY, .name = query->name, .type = query->type};
     if (!dns_name_is_below(&query->name, &domains->cluster))
         return false;
-    if (find_dashed(zone, domains, &query->name, &name))
+    if (find_dashed(zone, domains, &query->name, &name) ||
+        find_dotted(zone, domains, &query->name, &name))
         return answer_locally(zone, domains, query, &name, bytes_max, out, ret_plan);
     struct dns_search *search = &ret_plan->search;
     ret_plan->kind = DNS_PLAN_SEARCH;

@@ -206,6 +206,17 @@ bool model_service_wants_all_ports(const json_t *service)
     return value != NULL && strcmp(value, "true") == 0;
 }
 
+static void decode_compose_settings(const json_t *meta, struct model_service *service)
+{
+    const bool is_of_project =
+        json_object_get(json_object_get(meta, "labels"), MODEL_LABEL_COMPOSE_PROJECT) != NULL;
+    const json_t *dotted =
+        json_object_get(json_object_get(meta, "annotations"), MODEL_ANNOTATION_DOTTED_NAME);
+    service->has_tasks_name = is_of_project && (service->all_ports || service->headless);
+    service->has_dotted_name = strcmp(json_text(dotted), "true") == 0;
+    service->wants_loopback = is_of_project && service->type == MODEL_SERVICE_LOAD_BALANCER;
+}
+
 int model_service_decode(struct bytes canonical, struct model_service *ret_service,
                          struct error *error)
 {
@@ -245,9 +256,7 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
     decode_sources(&decoder, root, &service);
     service.all_ports = model_service_wants_all_ports(root) && service.cluster_ip != 0 &&
                         service.selector.count > 0;
-    service.has_tasks_name =
-        (service.all_ports || service.headless) &&
-        json_object_get(json_object_get(meta, "labels"), MODEL_LABEL_COMPOSE_PROJECT) != NULL;
+    decode_compose_settings(meta, &service);
     if (model_decode_end(&decoder, error) != 0)
         return -1;
     service.memory = decoder.arena.chunks;

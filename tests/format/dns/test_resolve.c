@@ -82,6 +82,8 @@ static void setup(void)
     set("mail.shop.svc.cluster.local", "CNAME smtp.example.com");
     set("near.shop.svc.cluster.local", "CNAME api.back.svc.cluster.local");
     set("my-db.shop.svc.cluster.local", "A 10.1.0.7");
+    set("_dotted.my-db.shop.svc.cluster.local", "PTR my-db.shop.svc.cluster.local");
+    set("example-org.shop.svc.cluster.local", "A 10.1.0.9");
     set("tasks.my-db.shop.svc.cluster.local", "A 10.1.0.8");
     set("broken.shop.svc.cluster.local", "CNAME none.back.svc.cluster.local");
     set("round.shop.svc.cluster.local", "CNAME round.shop.svc.cluster.local");
@@ -199,6 +201,11 @@ static const struct {
      "0; tasks.my_db.shop.svc.cluster.local CNAME tasks.my-db.shop.svc.cluster.local; "
      "tasks.my-db.shop.svc.cluster.local A 10.1.0.8"},
     {"no_db.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
+    /* So does a dot, but only if the Service asks for that. */
+    {"my.db.shop.svc.cluster.local", DNS_TYPE_A,
+     "0; my.db.shop.svc.cluster.local CNAME my-db.shop.svc.cluster.local; "
+     "my-db.shop.svc.cluster.local A 10.1.0.7"},
+    {"example.org.shop.svc.cluster.local", DNS_TYPE_TXT, "3; cluster.local SOA"},
     /* ExternalName Services with external and in-cluster targets. */
     {"mail.shop.svc.cluster.local", DNS_TYPE_A, "alias smtp.example.com"},
     {"near.shop.svc.cluster.local", DNS_TYPE_A,

@@ -32,6 +32,16 @@ static void list_ports(const json_t *model, json_t *spec)
         put(spec, "ports", json_incref(ports));
 }
 
+/* The Service may also have been emitted for another spelling of its name. */
+static void allow_dots(const struct conversion *conversion, const char *name)
+{
+    JSON_ARRAY_FOREACH (object, conversion->workloads) {
+        if (text_is(object, "kind", "Service") && text_is(object, "metadata.name", name))
+            put(map_at(map_at(object, "metadata"), "annotations"), MODEL_ANNOTATION_DOTTED_NAME,
+                json_string("true"));
+    }
+}
+
 /* Gives the service `target` the name `alias`. A name that is `optional` yields to other services.
  */
 static void add_name(struct conversion *conversion, const char *alias, const char *target,
@@ -49,7 +59,7 @@ static void add_name(struct conversion *conversion, const char *alias, const cha
         return;
     }
     /* The cluster's DNS server ignores case, and takes "_" for "-". */
-    if (strchr(alias, '.') != NULL || strlen(name) != strlen(alias))
+    if (strlen(name) != strlen(alias))
         source_note(conversion->source, path, "other services must use the name %s", name);
     json_t *spec = json_pack("{s:o}", "selector", convert_selector(conversion, target));
     json_auto_t *annotations = json_object();
@@ -69,6 +79,8 @@ static void add_name(struct conversion *conversion, const char *alias, const cha
                                           .annotations = annotations,
                                           .body = json_pack("{s:o}", "spec", spec)},
                        path);
+    if (strchr(alias, '.') != NULL)
+        allow_dots(conversion, name);
 }
 
 static void add_aliases(struct conversion *conversion, const char *name, const json_t *service,

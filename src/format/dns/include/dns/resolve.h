@@ -20,6 +20,9 @@
 /* TTL of names in the zone. As in Kubernetes, it is short because pods change often. */
 #define DNS_TTL_S        5
 #define DNS_SEARCHES_MAX 32 /* Maximum search domains, as in Kubernetes. */
+/* If the zone has this label below "my-db.NAMESPACE.svc...", that Service is also "my.db". A name
+ * with the dots would create "db" as an empty non-terminal, at which musl ends its search. */
+#define DNS_DOTTED_LABEL "_dotted"
 
 struct dns_search_list {
     struct dns_name domains[DNS_SEARCHES_MAX];

@@ -24,6 +24,8 @@
 
 /* With "true", the cluster IP forwards every port to the same port of the selected pods. */
 #define MODEL_ANNOTATION_ALL_PORTS "shoal.dev/all-ports"
+/* With "true", a dot in a DNS query stands for a dash in the Service's name. */
+#define MODEL_ANNOTATION_DOTTED_NAME "shoal.dev/dotted-name"
 
 /* The built-in Service for the API. No stored Service may use its name or address, because pods
  * send their tokens there. */
@@ -73,6 +75,10 @@ struct model_service {
     bool prefers_local; /* trafficDistribution: PreferSameNode */
     /* It is a name of a Compose service. As in Swarm, tasks.NAME then resolves to its pods. */
     bool has_tasks_name;
+    bool has_dotted_name; /* See MODEL_ANNOTATION_DOTTED_NAME. */
+    /* It has the published ports of a Compose service. As in Docker, they are also open on
+     * 127.0.0.1. */
+    bool wants_loopback;
     /* The stored floating address of a LoadBalancer, in host byte order, or 0. A Service that has
      * one does not use its ports on the nodes' own addresses. */
     uint32_t floating_ip;
