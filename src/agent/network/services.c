@@ -11,6 +11,8 @@
 #include "base/memory.h"
 #include "dns/message.h"
 #include "floating.h"
+#include "host_info.h"
+#include "model/admission/pod_security.h"
 #include "model/decode/address_pool.h"
 #include "network/holding.h"
 #include "network_internal.h"
@@ -224,6 +226,35 @@ static void put_port(struct service_feed *feed, const struct service *service, s
     }
 }
 
+/* Programs trust 127.0.0.1 more than other addresses, so a port there counts as a host port. */
+static bool allows_host_ports(const struct agent *agent, const char *namespace_name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object namespace = {.key = NULL};
+    model_privileges_t forbidden = 0;
+    if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name))
+        (void)core_object(agent->core, model_key_format(&key, text), &namespace);
+    return host_forbidden(agent->options->forbid, &forbidden, &ERROR_INIT) == 0 &&
+           (forbidden & model_privilege_find("hostPort")) == 0 &&
+           model_pod_security_of(namespace.body, "enforce").level == MODEL_POD_SECURITY_PRIVILEGED;
+}
+
+/* Opens the balancer's ports on 127.0.0.1, if this node has a pod for them. */
+static void put_loopback(struct service_feed *feed, const struct service *service,
+                         struct podnet_owner *owner)
+{
+    for (size_t i = 0; i < service->spec->ports_count; i++) {
+        struct podnet_frontend frontend = {.ip = INADDR_LOOPBACK,
+                                           .protocol =
+                                               protocol_of(service->spec->ports[i].protocol),
+                                           .port = service->balancer_ports[i]};
+        put_backends(feed, service, i, SELECT_LOCAL_READY, &frontend);
+        if (frontend.port != 0 && frontend.backends_count > 0 && !frontend.masqueraded)
+            owner->frontends[owner->frontends_count++] = frontend;
+    }
+}
+
 /* Forwards all ports of the cluster IP. If no pod is ready, any will do: services often reach each
  * other before their health checks pass. */
 static void put_all_ports(struct service_feed *feed, const struct service *service,
@@ -275,11 +306,14 @@ static bool visit(void *context, const struct service *service)
     struct service_feed *feed = context;
     size_t ports_count = service->spec != NULL ? service->spec->ports_count : 0;
     struct podnet_owner *owner =
-        add_owner(feed, service->namespace_name, service->name, 3 * ports_count + 1);
+        add_owner(feed, service->namespace_name, service->name, 4 * ports_count + 1);
     if (service->spec != NULL && service->spec->all_ports && service->cluster_ip != 0)
         put_all_ports(feed, service, owner);
     for (size_t i = 0; i < ports_count; i++)
         put_port(feed, service, i, owner);
+    if (ports_count > 0 && service->spec->wants_loopback &&
+        allows_host_ports(feed->agent, service->namespace_name))
+        put_loopback(feed, service, owner);
     return true;
 }
 
@@ -461,7 +495,8 @@ static void report_port_conflicts(struct service_feed *feed)
     for (size_t i = 0; i < feed->owners_count; i++)
         for (size_t j = 0; j < feed->owners[i].frontends_count; j++) {
             const struct podnet_frontend *frontend = &feed->owners[i].frontends[j];
-            if (!frontend->rejected)
+            /* A process on 127.0.0.1 leaves the port's other addresses to the Service. */
+            if (!frontend->rejected || frontend->ip == INADDR_LOOPBACK)
                 continue;
             buf_printf(&text, "%s port %u of Service %s", any ? "," : "a process on this node uses",
                        (unsigned)frontend->port, feed->names[i]);

@@ -84,7 +84,7 @@ bool podnet_publishes_loopback(const struct podnet *podnet, uint32_t ip)
             (is_for_all_addresses(port) || podnet_ip_of(&port->host) >> 24 == IN_LOOPBACKNET))
             return true;
     }
-    return false;
+    return podnet_is_loopback_backend(podnet->frontends, podnet->frontends_count, ip);
 }
 
 static void drop_port(struct podnet *podnet, struct nft *nft, size_t index)
@@ -143,7 +143,7 @@ int podnet_check_ports(const struct podnet_pod *pod, struct error *error)
     return 0;
 }
 
-static bool is_held_at(uint32_t ip, uint8_t protocol, uint16_t number)
+bool podnet_is_port_held_at(uint32_t ip, uint8_t protocol, uint16_t number)
 {
     struct error ignored = ERROR_INIT;
     struct podnet_port port = {.protocol = protocol};
@@ -155,7 +155,7 @@ static bool is_held_at(uint32_t ip, uint8_t protocol, uint16_t number)
 bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port)
 {
     struct ifaddrs *addresses;
-    bool held = is_held_at(INADDR_ANY, protocol, port);
+    bool held = podnet_is_port_held_at(INADDR_ANY, protocol, port);
     if (!held || getifaddrs(&addresses) < 0)
         return held;
     held = false;
@@ -163,7 +163,8 @@ bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t
         if (at->ifa_addr == NULL || at->ifa_addr->sa_family != AF_INET)
             continue;
         uint32_t ip = ntohl(((const struct sockaddr_in *)(void *)at->ifa_addr)->sin_addr.s_addr);
-        held = podnet_is_frontend_address(podnet, ip, port) && is_held_at(ip, protocol, port);
+        held = podnet_is_frontend_address(podnet, ip, port) &&
+               podnet_is_port_held_at(ip, protocol, port);
     }
     freeifaddrs(addresses);
     return held;

@@ -388,12 +388,16 @@ int podnet_check_ports(const struct podnet_pod *pod, struct error *error);
 /* Returns true if a host process uses `port`, so that a frontend on all of the node's addresses
  * would take its traffic. */
 bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port);
+/* The same for one address, in host byte order. */
+bool podnet_is_port_held_at(uint32_t ip, uint8_t protocol, uint16_t port);
 /* Publishes a pod's host ports. A port that is still published for another pod moves to this
  * one. */
 int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t ip,
                    struct error *error);
 void podnet_unpublish(struct podnet *podnet, uint32_t ip);
-/* Returns true if the pod has a host port that is reachable on a loopback address. */
+/* Returns true if one of the frontends leads from 127.0.0.1 to the pod. */
+bool podnet_is_loopback_backend(const struct frontend *frontends, size_t count, uint32_t ip);
+/* Returns true if a host port or a frontend leads from a loopback address to the pod. */
 bool podnet_publishes_loopback(const struct podnet *podnet, uint32_t ip);
 void podnet_put_ports(const struct podnet *podnet, struct nft *nft);
 

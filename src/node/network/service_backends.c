@@ -166,8 +166,11 @@ static void resize(struct podnet *podnet, size_t place, size_t old_count, size_t
 static bool shadows_host_port(const struct podnet *podnet, const struct podnet_frontend *wanted,
                               const struct frontend *before)
 {
-    return wanted->ip == 0 && before == NULL &&
-           podnet_is_port_held(podnet, wanted->protocol, wanted->port);
+    if (before != NULL)
+        return false;
+    return wanted->ip == INADDR_LOOPBACK
+               ? podnet_is_port_held_at(wanted->ip, wanted->protocol, wanted->port)
+               : wanted->ip == 0 && podnet_is_port_held(podnet, wanted->protocol, wanted->port);
 }
 
 /* The old and new frontends of one owner. The struct owns both arrays and the frontends in `old`.
@@ -299,6 +302,26 @@ static int route_changes(struct podnet *podnet, const struct change *changes, si
     return 0;
 }
 
+bool podnet_is_loopback_backend(const struct frontend *frontends, size_t count, uint32_t ip)
+{
+    for (const struct frontend *at = frontends; count > 0; at++, count--)
+        for (uint32_t i = 0; at->ip == INADDR_LOOPBACK && i < at->buckets_count; i++)
+            if (at->buckets[i].ip == ip)
+                return true;
+    return false;
+}
+
+/* Lets the new backends of 127.0.0.1 reply, as podnet_connect_link() does. A pod whose link is
+ * missing is exiting. */
+static void route_loopback(const struct podnet *podnet, const struct change *change)
+{
+    for (size_t i = 0; i < podnet->attached_count; i++) {
+        const struct podnet_attached *pod = &podnet->attached[i];
+        if (podnet_is_loopback_backend(change->new, change->new_count, pod->ip))
+            (void)podnet_sysctl("ipv4", pod->link, "route_localnet", "1", &ERROR_INIT);
+    }
+}
+
 static void free_change(struct change *change)
 {
     for (size_t i = 0; i < change->old_count; i++)
@@ -319,8 +342,10 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
     nft_init(&nft, name);
     for (size_t i = 0; i < owners_count; i++)
         changes[i] = begin(podnet, &nft, &owners[i]);
-    for (size_t i = 0; i < owners_count; i++)
+    for (size_t i = 0; i < owners_count; i++) {
         finish(podnet, &nft, owners[i].id, &changes[i]);
+        route_loopback(podnet, &changes[i]);
+    }
     if (!podnet->frontends_synced) /* podnet_sync_frontends() writes the changes later. */
         nft_fini(&nft);
     /* If the update fails, another program has modified the table, so rewrite it. */

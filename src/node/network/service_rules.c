@@ -18,7 +18,8 @@
  *       iifname "sh*" ip daddr 10.96.0.0/12 jump all-ports
  *       ip daddr != 127.0.0.0/8 fib daddr type local jump node
  *       iifname "sh*" ip daddr != 127.0.0.0/8 fib daddr type local jump inside }
- *   chain output { type nat hook output priority -99; the same, without iifname }
+ *   chain output { type nat hook output priority -99; the same, without iifname
+ *       ip daddr 127.0.0.1 jump virtual }
  *   # Floating addresses, while this host holds them. They take precedence over host ports.
  *   chain floating-prerouting { type nat hook prerouting priority dstnat - 1;
  *       ip daddr != 127.0.0.0/8 fib daddr type local jump virtual }
@@ -308,6 +309,10 @@ static void put_rules(const struct podnet *podnet, struct nft *nft, enum queue_r
         put_spreads(nft, names[i]);
     put_jumps(podnet, nft, "prerouting", PODNET_LINK_PREFIX);
     put_jumps(podnet, nft, "output", NULL);
+    nft_rule_begin(nft, "output");
+    nft_match_address(nft, NFT_DESTINATION, INADDR_LOOPBACK, 32, true);
+    nft_verdict(nft, NFT_JUMP, "virtual");
+    nft_rule_end(nft);
     put_local_jump(nft, "floating-prerouting", NULL, "virtual");
     put_local_jump(nft, "floating-output", NULL, "virtual");
     put_masquerade(podnet, nft, false);

@@ -280,6 +280,27 @@ START_TEST(node_port)
 }
 END_TEST
 
+START_TEST(loopback_leads_to_a_pod_unless_the_host_listens)
+{
+    struct fixture fixture;
+    struct address peer;
+    const struct address loopback = address_of(INADDR_LOOPBACK);
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    frontend.ip = INADDR_LOOPBACK;
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.node, &loopback, 8000, 1), 1);
+    ck_assert_int_eq(netns_connect(fixture.client, &loopback, 8000), ECONNREFUSED);
+    int own = netns_listen(fixture.node, &loopback, SOCK_STREAM, 8001);
+    frontend.port = 8001;
+    set(&fixture, 1, &frontend);
+    ck_assert(frontend.rejected);
+    ck_assert_int_eq(netns_connect(fixture.node, &loopback, 8001), 0);
+    netns_accept(own, &peer);
+    tear_down(&fixture);
+}
+END_TEST
+
 START_TEST(a_port_can_be_limited_to_the_node_and_its_pods)
 {
     struct fixture fixture;
@@ -844,6 +865,7 @@ int main(void)
     tcase_add_test(tcase, only_allocated_addresses_are_captured);
     tcase_add_test(tcase, a_connection_that_precedes_its_service_succeeds);
     tcase_add_test(tcase, node_port);
+    tcase_add_test(tcase, loopback_leads_to_a_pod_unless_the_host_listens);
     tcase_add_test(tcase, a_port_can_be_limited_to_the_node_and_its_pods);
     tcase_add_test(tcase, external_backends_reply_through_the_node);
     tcase_add_test(tcase, an_address_moves_between_owners);
