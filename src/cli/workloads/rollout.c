@@ -75,8 +75,7 @@ static long long count(const json_t *workload, const char *of_pods, const char *
 /* Describes the remaining work in kubectl's wording. Returns false if the rollout is complete. */
 static bool waits_for(const json_t *workload, const char *title, struct buf *text)
 {
-    long long wanted = count(workload, "spec.replicas", "status.desiredNumberScheduled") -
-                       (long long)field_number(workload, "status.completedReplicas", 0);
+    long long wanted = count(workload, "spec.replicas", "status.desiredNumberScheduled");
     long long all = count(workload, "status.replicas", "status.currentNumberScheduled");
     long long updated = count(workload, "status.updatedReplicas", "status.updatedNumberScheduled");
     long long available = count(workload, "status.availableReplicas", "status.numberAvailable");

@@ -439,6 +439,10 @@ static void expect_completed(int64_t count)
     const json_t *conditions = json_object_get(status, "conditions");
     ck_assert_int_eq(field_number(status, "completedReplicas", 0), count);
     ck_assert_int_eq(field_number(status, "readyReplicas", 0), 10 - count);
+    /* What `kubectl rollout status` waits for. */
+    ck_assert_int_eq(field_number(status, "replicas", 0), 10);
+    ck_assert_int_eq(field_number(status, "updatedReplicas", 0), 10);
+    ck_assert_int_eq(field_number(status, "availableReplicas", 0), 10);
     ck_assert_int_eq(field_number(status, "unavailableReplicas", 0), 0);
     ck_assert_ptr_nonnull(field_find(conditions, "reason", "NewReplicaSetAvailable"));
     ck_assert_ptr_nonnull(field_find(conditions, "reason", "MinimumReplicasAvailable"));

@@ -71,17 +71,18 @@ static void status(const struct workload_view *workload, json_t *status)
 {
     const struct pod_counts *pods = &workload->pods;
     uint32_t replicas = replicas_to_run(workload);
+    /* These count as updated and available, or `kubectl rollout status` would wait for them. */
+    const json_int_t completed = workload->spec->replicas - replicas;
     json_auto_t *counts = json_pack(
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
-        "replicas", (json_int_t)pods->active, "updatedReplicas", (json_int_t)pods->updated,
-        "readyReplicas", (json_int_t)pods->ready, "availableReplicas", (json_int_t)pods->available);
+        "replicas", pods->active + completed, "updatedReplicas", pods->updated + completed,
+        "readyReplicas", (json_int_t)pods->ready, "availableReplicas", pods->available + completed);
     (void)json_object_update(status, counts);
     if (replicas > pods->available)
         (void)json_object_set_new(status, "unavailableReplicas",
                                   json_integer((json_int_t)(replicas - pods->available)));
     if (pods->completed > 0)
-        (void)json_object_set_new(status, "completedReplicas",
-                                  json_integer(workload->spec->replicas - replicas));
+        (void)json_object_set_new(status, "completedReplicas", json_integer(completed));
     if (workload->adopted.revision != 0) /* See `rollout_status`. */
         (void)json_object_set_new(status, "revision", json_integer(workload->adopted.revision));
     add_available(workload, status);
