@@ -314,6 +314,19 @@ START_TEST(failing_runs_are_one_alert_that_a_success_ends)
 }
 END_TEST
 
+START_TEST(a_failed_job_outlives_its_ttl_until_the_alert_is_sent)
+{
+    rig.pods_become = &fails;
+    again("POST", JOBS,
+          "{\"metadata\":{\"name\":\"j\"},\"spec\":{" ONCE "\"ttlSecondsAfterFinished\":0," TEMPLATE
+          "}}",
+          201);
+    run(3 * MINUTE_S);
+    EXPECT_MESSAGES("+namespace/default/job/j/JobFailed -namespace/default/job/j/JobFailed ");
+    again("GET", JOBS "/j", NULL, 404);
+}
+END_TEST
+
 /* The controller of a terminating CronJob does not run, like one that is late. */
 START_TEST(a_job_waits_briefly_for_its_result_to_be_recorded)
 {
@@ -446,6 +459,7 @@ int main(void)
     tcase_add_test(tcase, one_old_crash_does_not_prolong_a_brief_series);
     tcase_add_test(tcase, frequent_crashes_are_written_once_a_minute);
     ADD_LOOP(failing_runs_are_one_alert_that_a_success_ends, retentions);
+    tcase_add_test(tcase, a_failed_job_outlives_its_ttl_until_the_alert_is_sent);
     tcase_add_test(tcase, a_job_waits_briefly_for_its_result_to_be_recorded);
     tcase_add_test(tcase, a_manual_run_ends_the_problem);
     ADD_LOOP(runs_that_hang_are_one_alert_despite_edits, policies);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "kinds/job.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/failure_record.h"
@@ -16,6 +17,10 @@
 #define OVERDUE_GRACE_MS 60000
 /* A Job waits at most this long for its CronJob, whose coordinator may run 0.2.0. */
 #define OUTCOME_WAIT_MS_MAX 10000
+/* Covers the hold time of JobFailed, and a change of the node that sends alerts. */
+#define ALERT_WAIT_MS 60000
+/* ALERTS_RECEIVER_PREFIX, whose module depends on this one. */
+#define RECEIVER_KEY_PREFIX "alerts.shoal.dev//receiver."
 
 static json_t *outcomes_record(const struct store *store, const char *key)
 {
@@ -108,17 +113,34 @@ void run_outcomes_write(const struct run_outcomes *outcomes, const struct object
     object_write(writer, model_failure_document(outcomes->key, fields), false);
 }
 
+static bool note_receiver(void *context, const struct store_object *receiver)
+{
+    (void)receiver;
+    *(bool *)context = true;
+    return false;
+}
+
+/* Without a schedule, only the Job itself shows that it has failed. */
+static bool awaits_alert(const struct object_view *view, wall_ms_t ended_wall_ms)
+{
+    bool has_receiver = false;
+    if (view->now.wall_ms < ended_wall_ms + ALERT_WAIT_MS &&
+        strcmp(view->workload->progress.result, RESULT_COMPLETE) != 0)
+        store_each_object(view->store, RECEIVER_KEY_PREFIX, note_receiver, &has_receiver);
+    return has_receiver;
+}
+
 bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (view->now.wall_ms >= ended_wall_ms + OUTCOME_WAIT_MS_MAX ||
-        model_owners_of(view->object->body, owners) == 0)
-        return false;
-    const struct model_kind_info *kind = model_key_kind(owners[0].key);
+    const struct model_kind_info *kind =
+        model_owners_of(view->object->body, owners) > 0 ? model_key_kind(owners[0].key) : NULL;
+    if (kind == NULL || !kind->has_indirect_pods)
+        return awaits_alert(view, ended_wall_ms);
     json_auto_t *record =
         outcomes_record(view->store, model_failure_key(owners[0].key, owners[0].uid, key));
-    return kind != NULL && kind->has_indirect_pods &&
+    return view->now.wall_ms < ended_wall_ms + OUTCOME_WAIT_MS_MAX &&
            (wall_ms_t)field_number(record, "succeeded", 0) < ended_wall_ms &&
            (wall_ms_t)field_number(record, "failed", 0) < ended_wall_ms;
 }

@@ -24,7 +24,7 @@ void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object 
 void run_outcomes_write(const struct run_outcomes *outcomes, const struct object_writer *writer,
                         const struct model_schedule *schedule, const json_t *spec);
 /* Returns true if the Job that is being reconciled must not be deleted yet, because its CronJob has
- * not recorded that it ended. */
+ * not recorded that it ended, or because it has none and its failure is about to cause an alert. */
 bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms);
 
 #endif
