@@ -125,7 +125,10 @@ void service_diagnose(struct api *api, const struct core_object *object, json_t 
         table_of(api), field_text(item, "metadata.namespace"), field_text(item, "metadata.name"));
     buf_auto_t why = BUF_INIT;
     size_t spent_bytes = 0;
-    if (service != NULL && service_why(table_of(api), service, &why) &&
+    /* The name of a Compose service outlives its task, and has a selector that cannot be wrong. */
+    if (service == NULL || (service->spec->has_tasks_name && service->endpoints_count == 0))
+        return;
+    if (service_why(table_of(api), service, &why) &&
         !autoscaled_service_is_idle(api, service, &spent_bytes))
         add_problem(object, json_object_get(item, "status"), "Available", "NoEndpoints", &why);
 }

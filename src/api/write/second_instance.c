@@ -112,9 +112,10 @@ static bool is_second_instance(struct instance a, struct instance b, bool is_sha
     if (!paths_overlap(a.mount->sub_path, b.mount->sub_path) ||
         (is_shared_on_purpose && !is_same_state))
         return false;
+    const bool is_alike =
+        is_same_image || is_same_server || (is_same_state && !is_shared_on_purpose);
     return (is_same_state && is_same_server) ||
-           ((is_same_image || is_same_state || is_same_server) &&
-            run_same_program(a.container, b.container));
+           (is_alike && run_same_program(a.container, b.container));
 }
 
 /* Where the search through a pod's containers and their mounts continues. */
