@@ -193,9 +193,13 @@ static void mount_directory(struct service *service, const char *from, const str
 static void mount_file(struct service *service, const char *from, const struct files *files,
                        const struct mount *mount, const struct model_path *path)
 {
+    static const char *const inputs[] = {".sql", ".sh",  ".ico", ".png",
+                                         ".jpg", ".gif", ".svg", NULL};
+    const char *ending = strrchr(from, '.');
     bool has_data = files->has_data || path_is_within(mount->target, "/var/lib") ||
                     strstr(mount->target, "/data/") != NULL;
-    if (has_data && is_written_below(service->conversion, from)) {
+    bool is_input = ending != NULL && string_in_list(ending, inputs) && files->size_bytes > 0;
+    if (has_data && !is_input && is_written_below(service->conversion, from)) {
         binds_mount_host(service, from, "File", mount, path);
         return;
     }
