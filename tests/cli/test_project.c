@@ -13,6 +13,7 @@
     }
 /* The lists of all kinds before ConfigMaps. */
 #define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
+#define NO_ONE_OFFS  NOTHING
 /* The lists of pods and of the workloads that may mount a PVC. */
 #define NO_USERS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 
@@ -84,11 +85,14 @@ START_TEST(down_leaves_the_project_of_another_directory_alone)
                    origins[_i].workload,
                    origins[_i].directory != NULL ? origins[_i].directory : fake_directory());
     const struct fake_exchange script[] = {
-        {.status = 200, .body = body}, NO_WORKLOADS, NOTHING, NOTHING, NO_USERS};
+        {.status = 200, .body = body}, NO_WORKLOADS, NOTHING, NOTHING, NO_ONE_OFFS, NO_USERS};
     const bool lists_users =
         !origins[_i].is_refused && strcmp(origins[_i].option, "--volumes") == 0;
     struct fake_run run = fake_run_list(
-        script, lists_users ? 15 : 10,
+        script,
+        lists_users              ? 16
+        : origins[_i].is_refused ? 10
+                                 : 11,
         (const char *const[]){"down", "-f", file, "--dry-run", origins[_i].option, NULL});
     ck_assert_int_eq(run.code, origins[_i].is_refused);
     EXPECT_HAS(origins[_i].is_refused ? run.err : run.out,
@@ -130,6 +134,20 @@ START_TEST(up_asks_before_it_replaces_a_container_that_has_data)
 }
 END_TEST
 
+START_TEST(up_needs_its_external_volumes)
+{
+    static const struct fake_exchange script[] = {
+        ACCEPTED, ACCEPTED, {.request = "GET " CORE "persistentvolumeclaims/data", .status = 404}};
+    struct fake_run run = FAKE_RUN(
+        script, "up", "-f",
+        fake_file("compose.yaml", "{name: shop, services: {db: {image: d, volumes: ['data:/d']}}, "
+                                  "volumes: {data: {external: true}}}"));
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "nothing was changed: create the PVC of each external volume");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(up_needs_an_agent_that_copies_files)
 {
     const struct fake_exchange script[] = {
@@ -143,8 +161,10 @@ START_TEST(up_needs_an_agent_that_copies_files)
 }
 END_TEST
 
-#define POD_ON(node)                                                                               \
-    "{\"metadata\":{\"labels\":{\"app\":\"db\",\"shoal.dev/compose-project\":\"shop\"}},\"spec\":" \
+#define POD_ON(node) POD_OF("1", node)
+#define POD_OF(uid, node)                                                                          \
+    "{\"metadata\":{\"labels\":{\"app\":\"db\",\"shoal.dev/compose-project\":\"shop\"},"           \
+    "\"ownerReferences\":[{\"uid\":\"" uid "\",\"controller\":true}]},\"spec\":"                   \
     "{\"nodeName\":\"" node "\",\"volumes\":[{\"hostPath\":{\"path\":\"/srv/db\"}}]}}"
 
 /* The last request fails, which ends the run once the node is known. */
@@ -158,6 +178,7 @@ static const struct {
     {"node.hostname == m3", "{}", POD_ON("m3"), "db stays on node m3", true},
     {"", "{}", POD_ON("m1") "," POD_ON("m3"), "on node m1 and /srv/db on node m3", false},
     {"node.hostname == m1", "{}", POD_ON("m3"), "will use node m1 instead", false},
+    {"", "{}", POD_OF("2", "m3"), "/srv/db on node m3, because a pod there mounts it", false},
 };
 
 START_TEST(up_keeps_a_service_with_its_host_directory)
@@ -174,7 +195,7 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
     (void)snprintf(pods, sizeof(pods), "{\"items\":[%s]}", hosts[_i].pods);
     const struct fake_exchange script[] = {
         ACCEPTED,
-        ACCEPTED,
+        RUNNING_DB,
         IMAGE(""),
         NOTHING,
         {.request = "GET /api/v1/namespaces/default", .status = 200, .body = record},
@@ -191,11 +212,35 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
 }
 END_TEST
 
+START_TEST(up_asks_before_a_volume_chooses_the_node_of_a_host_directory)
+{
+    static const struct fake_exchange script[] = {
+        ACCEPTED,
+        ACCEPTED,
+        ACCEPTED,
+        IMAGE(""),
+        {.status = 200,
+         .body = "{\"items\":[{" METADATA "\"data\"},\"status\":{\"shoal\":{\"node\":\"m3\"}}}]}"},
+        {.status = 200, .body = "{}"}, /* The Namespace. */
+        NOTHING,
+        {.status = 200, .body = "{\"node\":\"m1\"}"},
+    };
+    struct fake_run run = FAKE_RUN(
+        script, "up", "-f",
+        fake_file("compose.yaml", "{name: shop, volumes: {data: {}}, services: {db: {image: "
+                                  "'db:1', volumes: ['/srv/db:/db', 'data:/data']}}}"));
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "/srv/db on node m3, because its volumes are there");
+    EXPECT_HAS(run.err, "no service was changed: not confirmed");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
 {
     const struct fake_exchange script[] = {
         ACCEPTED,
-        ACCEPTED,
+        RUNNING_DB,
         IMAGE(""),
         NOTHING,
         {.status = 403},
@@ -314,6 +359,7 @@ START_TEST(down_keeps_volumes_and_owned_objects)
         {.status = 200, .body = "{\"items\":[{" METADATA "\"files\"}}]}"},
         {.status = 200, .body = "{\"items\":[{" METADATA "\"tls\",\"ownerReferences\":[{}]}}]}"},
         {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}}]}"},
+        NO_ONE_OFFS,
         {.request = "DELETE " CORE "configmaps/files",
          .contains = "\"preconditions\":{\"uid\":\"1\"}",
          .status = 200},
@@ -321,6 +367,26 @@ START_TEST(down_keeps_volumes_and_owned_objects)
     struct fake_run run = FAKE_RUN(script, "down", "-f", project_file());
     ck_assert_int_eq(run.code, 0);
     EXPECT_HAS(run.out, "persistentvolumeclaim/data kept; `shoal down --volumes`");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(down_deletes_one_off_pods)
+{
+#define ONE_OFF METADATA "\"db-run\",\"labels\":{\"compose.shoal.dev/one-off\":\"true\"}}"
+    static const struct fake_exchange script[] = {
+        NO_WORKLOADS,
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"by-hand\"}},{" ONE_OFF "}]}"},
+        {.request = "DELETE " CORE "pods/db-run", .status = 200},
+        {.status = 200, .body = "{\"items\":[{" ONE_OFF "}]}"},
+        NOTHING,
+    };
+    struct fake_run run = FAKE_RUN(script, "down", "-f", project_file());
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "pod/db-run deleted");
     fake_run_fini(&run);
 }
 END_TEST
@@ -341,6 +407,7 @@ START_TEST(a_repeated_down_keeps_policies_while_pods_terminate)
         NOTHING,
         NOTHING,
         NOTHING,
+        NO_ONE_OFFS,
         {.request = "GET " CORE "pods", .status = 200, .body = TERMINATING("shop")},
         {.request = "GET " CORE "pods", .status = 200, .body = TERMINATING("blog")},
         {.request = "DELETE /apis/networking.k8s.io/v1/namespaces/default/networkpolicies/net",
@@ -365,6 +432,7 @@ START_TEST(down_deletes_only_the_volumes_in_the_file)
         {.status = 200,
          .body = "{\"items\":[{" METADATA "\"data\"}},{" METADATA
                  "\"old\"}}," IMAGE_VOLUME("db") "," IMAGE_VOLUME("gone") "]}"},
+        NO_ONE_OFFS,
         NO_USERS,
         {.request = "DELETE " CORE "persistentvolumeclaims/data", .status = 200},
         {.request = "DELETE " CORE "persistentvolumeclaims/db-image-v", .status = 200},
@@ -383,6 +451,7 @@ START_TEST(down_keeps_a_volume_that_a_workload_without_pods_needs)
         NOTHING,
         NOTHING,
         {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}}]}"},
+        NO_ONE_OFFS,
         NOTHING,
         NOTHING,
         NOTHING,
@@ -517,6 +586,9 @@ int main(void)
                         sizeof(origins) / sizeof(origins[0]));
     tcase_add_test(tests, up_asks_before_it_replaces_a_container_that_has_data);
     tcase_add_test(tests, up_needs_an_agent_that_copies_files);
+    tcase_add_test(tests, up_asks_before_a_volume_chooses_the_node_of_a_host_directory);
+    tcase_add_test(tests, down_deletes_one_off_pods);
+    tcase_add_test(tests, up_needs_its_external_volumes);
     tcase_add_loop_test(tests, a_user_who_cannot_record_a_host_directory_names_its_node, 0, 2);
     tcase_add_loop_test(tests, up_keeps_a_service_with_its_host_directory, 0,
                         sizeof(hosts) / sizeof(hosts[0]));

@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "objects/convert.h"
 #include "origin.h"
@@ -120,6 +121,18 @@ static int remove_volumes(const struct project *project, const json_t *objects,
     return project_delete(project, doomed, is_volume_kind, error);
 }
 
+/* Appends the pods of `shoal run --service`, which belong to no workload. */
+static int list_one_offs(const struct project *project, json_t *objects, struct error *error)
+{
+    json_auto_t *pods = json_array();
+    if (project_list_kind(project, model_kind_info(MODEL_KIND_POD), pods, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (pod, pods)
+        if (project_label(pod, MODEL_LABEL_COMPOSE_ONE_OFF)[0] != '\0')
+            (void)json_array_append(objects, pod);
+    return 0;
+}
+
 static int remove_project(const struct project *project, const struct cli_arguments *arguments,
                           struct error *error)
 {
@@ -128,6 +141,7 @@ static int remove_project(const struct project *project, const struct cli_argume
     /* NetworkPolicies and configuration stay for as long as the pods run. */
     bool has_failed = project_list(project, &objects, error) < 0 ||
                       origin_check_objects(project, arguments, objects, error) < 0 ||
+                      list_one_offs(project, objects, error) < 0 ||
                       project_delete(project, objects, project_is_running_kind, error) < 0 ||
                       project_delete(project, objects, project_is_supporting_kind, error) < 0 ||
                       remove_volumes(project, objects, deletes_volumes, error) < 0;

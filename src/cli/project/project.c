@@ -175,9 +175,14 @@ bool project_is_policy_kind(const struct model_kind_info *kind)
     return isolates_pods[kind->kind];
 }
 
+static bool has_pods(const struct model_kind_info *kind)
+{
+    return compose_is_workload(kind) || kind->standalone;
+}
+
 bool project_is_running_kind(const struct model_kind_info *kind)
 {
-    return compose_is_workload(kind) || kind->routes_to_pods;
+    return has_pods(kind) || kind->routes_to_pods;
 }
 
 bool project_is_supporting_kind(const struct model_kind_info *kind)
@@ -218,6 +223,8 @@ int project_delete_object(const struct project *project, const json_t *object, s
 /* The pods of a CronJob belong to its Jobs. A one-off pod has the same labels, but no owner. */
 static bool is_pod_of(const struct project *project, const json_t *pod, const json_t *workload)
 {
+    if (project_kind(workload)->standalone)
+        return json_equal(field_at(pod, "metadata.uid"), field_at(workload, "metadata.uid"));
     if (!project_kind(workload)->has_indirect_pods)
         return model_pod_belongs_to(pod, field_text(workload, "metadata.uid"));
     return field_at(pod, "metadata.ownerReferences") != NULL &&
@@ -280,7 +287,7 @@ int project_delete(const struct project *project, const json_t *objects,
             result = project_delete_object(project, object, error);
         if (result == 0)
             project_print(project, object, "deleted");
-        if (compose_is_workload(project_kind(object)) && !project->is_dry_run)
+        if (has_pods(project_kind(object)) && !project->is_dry_run)
             (void)json_array_append(workloads, object);
     }
     if (result == 0 && json_array_size(workloads) > 0)

@@ -70,7 +70,7 @@ int project_delete_object(const struct project *project, const json_t *object, s
 int project_delete(const struct project *project, const json_t *objects,
                    bool (*is_chosen)(const struct model_kind_info *kind), struct error *error);
 bool project_is_policy_kind(const struct model_kind_info *kind);
-/* Chooses workloads, and the Services that hold their ports. */
+/* Chooses workloads and Pods, and the Services that hold their ports. */
 bool project_is_running_kind(const struct model_kind_info *kind);
 /* Chooses everything else, except volumes. */
 bool project_is_supporting_kind(const struct model_kind_info *kind);

@@ -89,6 +89,8 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
 int up_name_configs(struct up *up, struct error *error);
 /* Fails if a ConfigMap, Secret or PVC that the selected services use does not exist. */
 int up_check_references(const struct up *up, struct error *error);
+/* The same for the PVCs that the project does not create. */
+int up_check_external_volumes(const struct up *up, struct error *error);
 /* Protects the versions that the recorded `revision` uses from project_history_collect(). */
 int up_reserve_configs(const struct up *up, long revision, struct error *error);
 

@@ -159,6 +159,25 @@ int up_check_references(const struct up *up, struct error *error)
     return check.result;
 }
 
+static void check_external_claim(void *context, const struct model_kind_info *kind, json_t *holder,
+                                 const char *key)
+{
+    struct reference_check *check = context;
+    json_auto_t *wanted = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", kind->api_version, "kind",
+                                    kind->name, "metadata", "name", field_text(holder, key));
+    if (kind->owns_volume_data && project_find(check->project->compose->objects, wanted) == NULL)
+        check_reference(context, kind, holder, key);
+}
+
+int up_check_external_volumes(const struct up *up, struct error *error)
+{
+    struct reference_check check = {.project = &up->project, .error = error};
+    each_reference(up, check_external_claim, &check);
+    return check.result == 0 ? 0
+                             : error_prefix(error, "nothing was changed: create the PVC of each "
+                                                   "external volume, or remove its `external`");
+}
+
 /* `up` has the manifests, so its applies do the writing. They also create a version again that was
  * collected during the builds. */
 int up_reserve_configs(const struct up *up, long revision, struct error *error)

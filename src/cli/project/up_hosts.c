@@ -9,6 +9,7 @@
 #include "compose/groups.h"
 #include "confirm.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
 #include "output/output.h"
 
 struct up_service *up_group_service(const struct up *up, const json_t *index)
@@ -74,7 +75,7 @@ static bool is_in_group(const struct up *up, const json_t *group, const struct u
 
 /* Pods of an earlier version have no record. Those of a service that spans nodes prove nothing. */
 static void add_pod_places(const struct up *up, const json_t *group, const json_t *pod,
-                           json_t *places)
+                           json_t *places, bool *is_proven)
 {
     const struct up_service *service = up_service_of(up, pod);
     const char *node = field_text(pod, "spec.nodeName");
@@ -84,14 +85,19 @@ static void add_pod_places(const struct up *up, const json_t *group, const json_
         return;
     JSON_ARRAY_FOREACH (volume, field_at(pod, "spec.volumes")) {
         const char *path = find_overlap(group, compose_host_path(volume));
-        if (path != NULL)
-            (void)json_object_set_new(places, node, json_string(path));
+        if (path == NULL)
+            continue;
+        (void)json_object_set_new(places, node, json_string(path));
+        /* An editor can put the project's labels on any other pod. */
+        *is_proven |=
+            service != NULL && model_pod_belongs_to(pod, field_text(service->live, "metadata.uid"));
     }
 }
 
-/* Maps each node on which the group has had a path to one such path. */
+/* Maps each node on which the group has had a path to one such path. Sets `ret_is_proven` if the
+ * record or a pod of the group's workloads shows one of them. */
 static int find_places(const struct up *up, const json_t *group, json_t *places,
-                       struct error *error)
+                       bool *ret_is_proven, struct error *error)
 {
     json_auto_t *record = NULL, *pods = NULL;
     if (read_record(&up->project, &record, error) < 0 ||
@@ -101,8 +107,9 @@ static int find_places(const struct up *up, const json_t *group, json_t *places,
         if (find_overlap(group, path) != NULL)
             (void)json_object_set_new(places, json_text(node),
                                       json_string(find_overlap(group, path)));
+    *ret_is_proven = json_object_size(places) > 0;
     JSON_ARRAY_FOREACH (pod, pods)
-        add_pod_places(up, group, pod, places);
+        add_pod_places(up, group, pod, places, ret_is_proven);
     return 0;
 }
 
@@ -127,13 +134,25 @@ const json_t *up_node_requirements(const struct up_service *service)
     return field_at(json_array_get(terms, 0), "matchExpressions");
 }
 
+int up_hosts_confirm(const struct up *up, const json_t *group, const char *node, const char *reason,
+                     struct error *error)
+{
+    json_auto_t *message = json_sprintf(
+        "the project will use %s on node %s, because %s; editors of the namespace can influence "
+        "that, so check the node, or name one in the placement constraint `node.hostname == NODE`",
+        json_text(json_array_get(field_at(group, "paths"), 0)), node, reason);
+    output_warning(up->project.cli, json_text(message));
+    return up->project.is_dry_run ? 0 : cli_confirm(up->project.cli, up->arguments, error);
+}
+
 int up_hosts_find(const struct up *up, const json_t *group, struct buf *node,
                   bool *ret_is_relocated, struct error *error)
 {
     json_auto_t *places = json_object();
     buf_auto_t text = BUF_INIT;
     const char *named = find_named_node(up, group);
-    if (find_places(up, group, places, error) < 0)
+    bool is_proven = false;
+    if (find_places(up, group, places, &is_proven, error) < 0)
         return -1;
     if (named != NULL)
         (void)json_object_del(places, named);
@@ -148,7 +167,9 @@ int up_hosts_find(const struct up *up, const json_t *group, struct buf *node,
     if (named == NULL && json_object_size(places) == 1)
         buf_append_text(node, json_object_iter_key(json_object_iter(places)));
     if (named == NULL)
-        return 0;
+        return node->size_bytes == 0 || is_proven
+                   ? 0
+                   : up_hosts_confirm(up, group, buf_text(node), "a pod there mounts it", error);
     buf_append_text(node, named);
     *ret_is_relocated = json_object_size(places) > 0;
     if (!*ret_is_relocated)

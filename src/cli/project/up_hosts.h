@@ -18,6 +18,10 @@ const json_t *up_node_requirements(const struct up_service *service);
  * constraint leads away from the paths. */
 int up_hosts_find(const struct up *up, const json_t *group, struct buf *node,
                   bool *ret_is_relocated, struct error *error);
+/* Asks before the group's paths first go to a `node` that an editor of the namespace could have
+ * chosen. `reason` is a clause that follows "because". */
+int up_hosts_confirm(const struct up *up, const json_t *group, const char *node, const char *reason,
+                     struct error *error);
 /* Records that the group's paths are on `node`, and restricts the pods that mount them to it. */
 int up_hosts_pin(const struct up *up, const json_t *group, const char *node, struct error *error);
 

@@ -206,7 +206,8 @@ static bool has_local_path(const struct placing *placing)
 }
 
 /* Chooses the node for paths that the project has not used yet. Under Docker Compose they would be
- * those of this computer, so the node that responds comes first. */
+ * those of this computer, so the node that responds comes first. Editors of the namespace can place
+ * PVCs and fill nodes, so only the file's constraints lead elsewhere without a confirmation. */
 static int choose_host(const struct placing *placing, struct buf *node, struct error *error)
 {
     const struct project *project = &placing->up->project;
@@ -222,10 +223,17 @@ static int choose_host(const struct placing *placing, struct buf *node, struct e
         return -1;
     if (node->size_bytes == 0 && choose_among_volumes(placing, node, error) < 0)
         return -1;
-    return node->size_bytes > 0 || predict_node(placing, own, true, node, error) == 0 ||
-                   predict_node(placing, NULL, true, node, error) == 0
-               ? 0
-               : predict_node(placing, NULL, false, node, error);
+    const bool has_volumes = node->size_bytes > 0;
+    if (!has_volumes && predict_node(placing, own, true, node, error) < 0 &&
+        predict_node(placing, NULL, true, node, error) < 0 &&
+        predict_node(placing, NULL, false, node, error) < 0)
+        return -1;
+    *error = ERROR_INIT;
+    if (strcmp(buf_text(node), own) == 0 || (!has_volumes && is_demanding(placing, false)))
+        return 0;
+    return up_hosts_confirm(
+        placing->up, placing->group, buf_text(node),
+        has_volumes ? "its volumes are there" : "its services do not fit on this node", error);
 }
 
 /* ---- Carrying it out */
