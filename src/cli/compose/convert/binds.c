@@ -145,7 +145,9 @@ static void mount_claim(struct service *service, const char *from, struct mount 
                         (struct manifest){.name = name, .origin = root, .annotations = annotations},
                         NULL, &mount, path);
     source_note_as(service->source, COPY_NOTE, path,
-                   "what is written to %s is kept in the volume %s", mount.target, name);
+                   "what is written to %s is kept in the volume %s; local files reach it only "
+                   "through `shoal up`",
+                   mount.target, name);
 }
 
 /* Returns the files, marked as private if they are outside the project. */
