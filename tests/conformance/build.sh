@@ -12,7 +12,7 @@ conformance_build() {
     (
         flock 9
         [[ -e $_conformance_source/go.mod ]] || _conformance_fetch_source
-        [[ -e $_conformance_bin/kubectl && -e $conformance_cache/debs/root/usr/bin/etcd ]] || _conformance_fetch_tools
+        [[ -e $_conformance_bin/kubectl && -e $conformance_cache/debs/root/usr/bin/wget ]] || _conformance_fetch_tools
         # The sample API server is built last.
         [[ -e $_conformance_bin/sample-apiserver ]] || _conformance_compile
         _conformance_build_images
@@ -42,7 +42,7 @@ _conformance_fetch_tools() {
     rm -rf -- "$conformance_cache/debs"
     mkdir "$conformance_cache/debs"
     packages_unpack_for "$(dpkg --print-architecture)" "$conformance_cache/debs/root" \
-        bash bind9-dnsutils curl etcd-server iproute2 kubernetes-client libc-bin netcat-openbsd
+        bash bind9-dnsutils curl etcd-server iproute2 kubernetes-client libc-bin netcat-openbsd wget
     install -- "$conformance_cache/debs/root/usr/bin/kubectl" "$_conformance_bin/kubectl"
 }
 

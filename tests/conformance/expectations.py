@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 
 LIST = Path(__file__).with_name('expected-failures.tsv')
+WIDER_LIST = Path(__file__).with_name('wider-failures.tsv')
 DOCUMENT = Path(__file__).parents[2] / 'docs/reference/conformance.md'
 # Messages that say nothing about the reason of a failure.
 GENERIC_CAUSES = ['', 'Unexpected error: timed out waiting for the condition occurred']
@@ -12,13 +13,13 @@ GENERIC_CAUSES = ['', 'Unexpected error: timed out waiting for the condition occ
 Expected = collections.namedtuple('Expected', 'reason pattern')
 
 
-def parse(text, document):
+def parse(text, document, source_name=LIST.name):
     """Maps the name of each listed case to an Expected. Every reason must have a row in the document's table."""
     expected = {}
     for number, line in enumerate(text.splitlines(), 1):
         if not line or line.startswith('#'):
             continue
-        place, fields = f'{LIST.name}:{number}', line.split('\t')
+        place, fields = f'{source_name}:{number}', line.split('\t')
         if len(fields) != 3 or not all(fields) or fields[1] in expected:
             raise ValueError(f'{place}: expected a reason, a case that is not listed yet and a pattern, separated by tabs')
         reason, name, source = fields
@@ -34,8 +35,8 @@ def parse(text, document):
     return expected
 
 
-def load():
-    return parse(LIST.read_text(), DOCUMENT.read_text())
+def load(path):
+    return parse(path.read_text(), DOCUMENT.read_text(), path.name)
 
 
 def objection(result, expected):
@@ -43,8 +44,8 @@ def objection(result, expected):
     if result.outcome == 'error':
         return 'the case did not run'
     if result.outcome == 'pass':
-        return f'the case passes; remove it from {LIST.name}' if expected else None
-    problem = {'fail': 'the case failed', 'timeout': 'the case timed out'}[result.outcome]
+        return 'the case passes; remove it from the expected failures' if expected else None
+    problem = {'fail': 'the case failed', 'timeout': 'the case timed out', 'skip': 'the case skipped itself'}[result.outcome]
     if not expected:
         return problem
     return None if expected.pattern.search(result.cause()) else \

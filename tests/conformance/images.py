@@ -25,6 +25,7 @@ TOOLS = {
     'usr/bin/nc': 'bin/nc.openbsd',
     'usr/bin/nslookup': 'usr/bin/nslookup',
     'usr/bin/ss': 'bin/ss',
+    'usr/bin/wget': 'usr/bin/wget',  # That of Debian's BusyBox crashes on -T.
 }
 
 

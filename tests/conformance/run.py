@@ -1,5 +1,6 @@
 """Runs conformance cases against a cluster and compares the results with the list of expected failures."""
 import argparse
+import collections
 import concurrent.futures
 import hashlib
 import os
@@ -10,17 +11,20 @@ import threading
 from pathlib import Path
 
 import expectations
+import proxy
 import suite
 
 # Cases that change nodes or need an idle cluster. They run last, one at a time.
 SERIAL = re.compile(r'\[(Serial|Disruptive)\]')
 CASES_PER_PROCESS = 6
+WIDER_CASES = Path(__file__).with_name('wider.txt')
 
 
 def parse_arguments():
     parser = argparse.ArgumentParser(prog='tests/nightly/conformance', description=__doc__, allow_abbrev=False)
     parser.add_argument('--cache', type=Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument('--kubeconfig', help=argparse.SUPPRESS)
+    parser.add_argument('--wider', action='store_true', help='run the cases of wider.txt instead')
     parser.add_argument('--focus', metavar='PATTERN', type=re.compile, help='run only the cases that match')
     parser.add_argument('--skip', metavar='PATTERN', type=re.compile, help='omit the cases that match')
     parser.add_argument('--names', metavar='FILE', type=Path, help='run only these cases, one per line')
@@ -30,12 +34,14 @@ def parse_arguments():
     return parser.parse_args()
 
 
+def read_names(path):
+    lines = [line for line in path.read_text().splitlines() if line.strip() and not line.startswith('#')]
+    return list(dict.fromkeys(map(suite.normalize, lines)))
+
+
 def select(arguments, expected):
-    known = suite.case_names(arguments.cache)
-    names = known
-    if arguments.names:
-        lines = arguments.names.read_text().splitlines()
-        names = list(dict.fromkeys(suite.normalize(line) for line in lines if line.strip()))
+    known = read_names(WIDER_CASES) if arguments.wider else suite.case_names(arguments.cache)
+    names = read_names(arguments.names) if arguments.names else known
     for name in [*names, *expected]:
         if name not in known:
             raise ValueError(f'no such conformance case: {name}')
@@ -87,18 +93,25 @@ class Report:
 
 
 def run(arguments, names, jobs, report):
-    def run_group(members):
-        for result in suite.run(arguments.cache, arguments.kubeconfig, members):
+    def run_group(members, access):
+        for result in suite.run(arguments.cache, access, members):
             report.add(result)
 
-    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        list(pool.map(run_group, group(names, jobs)))
+    with proxy.serve(arguments.cache / 'bin/kubectl', arguments.kubeconfig) as proxied, \
+            concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        names_by_access = collections.defaultdict(list)
+        for name in names:
+            matches = [access for cases, access in proxied.items() if arguments.wider and cases.search(name)]
+            names_by_access[matches[0] if matches else suite.Access(arguments.kubeconfig)].append(name)
+        for future in [pool.submit(run_group, members, access)
+                       for access, chosen in names_by_access.items() for members in group(chosen, jobs)]:
+            future.result()
 
 
 def main():
     arguments = parse_arguments()
     try:
-        expected = expectations.load()
+        expected = expectations.load(expectations.WIDER_LIST if arguments.wider else expectations.LIST)
         names = select(arguments, expected)
     except (OSError, ValueError) as error:
         sys.exit(str(error))
@@ -108,7 +121,7 @@ def main():
     report = Report(expected, arguments.logs)
     run(arguments, [name for name in names if not SERIAL.search(name)], arguments.jobs, report)
     run(arguments, [name for name in names if SERIAL.search(name)], 1, report)
-    print(f'figures: {report.passed} of {len(names)} conformance cases pass')
+    print(f'figures: {report.passed} of {len(names)} {"wider" if arguments.wider else "conformance"} cases pass')
     sys.exit(1 if report.objections else 0)
 
 

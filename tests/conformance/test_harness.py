@@ -16,10 +16,11 @@ import suite
 FAKE_SUITE = r'''#!/bin/sh
 case "$*" in *broken*) exit 1 ;; esac
 echo 'Cluster IP family: ipv4'
-for name in passes fails crashes hangs follows; do
+for name in passes skips fails crashes hangs follows; do
     case "$*" in *$name*) echo "$name" ;; *) continue ;; esac
     case $name in
     fails) printf 'FAIL: wrong\n answer\n\nFull Stack Trace\n{"msg":"FAILED fails","total":1}\n' ;;
+    skips) printf 'S [SKIPPING] [1 seconds]\nfile.go:1\n\n  no class\n\n  file.go:2\n------------------------------\n' ;;
     crashes) exit 2 ;;
     hangs) exec sleep 60 ;;
     *) echo "{\"msg\":\"PASSED  $name \",\"total\":1}" ;;
@@ -35,14 +36,14 @@ class Harness(unittest.TestCase):
             program.parent.mkdir()
             program.write_text(FAKE_SUITE)
             program.chmod(0o755)
-            return list(suite.run(Path(cache), 'kubeconfig', names))
+            return list(suite.run(Path(cache), suite.Access('kubeconfig'), names))
 
     def test_every_case_gets_one_result(self):
-        results = self.run_fake('follows', 'hangs', 'crashes', 'fails', 'passes', 'unknown')
+        results = self.run_fake('follows', 'hangs', 'crashes', 'fails', 'skips', 'passes', 'unknown')
         self.assertEqual([(result.name, result.outcome) for result in results],
-                         [('passes', 'pass'), ('fails', 'fail'), ('crashes', 'fail'), ('hangs', 'timeout'),
-                          ('follows', 'pass'), ('unknown', 'error')])
-        self.assertEqual(results[1].cause(), 'wrong answer (after: fails)')
+                         [('passes', 'pass'), ('skips', 'skip'), ('fails', 'fail'), ('crashes', 'fail'),
+                          ('hangs', 'timeout'), ('follows', 'pass'), ('unknown', 'error')])
+        self.assertEqual([result.cause() for result in results[1:3]], ['no class', 'wrong answer (after: fails)'])
 
     def test_a_suite_that_does_not_start_is_no_expected_failure(self):
         self.assertEqual([result.outcome for result in self.run_fake('broken', 'passes')], ['error', 'error'])
@@ -67,7 +68,8 @@ class Harness(unittest.TestCase):
             self.assertEqual(report.objections, objections)
 
     def test_the_list_is_valid(self):
-        expectations.load()
+        expectations.load(expectations.LIST)
+        self.assertLessEqual(set(expectations.load(expectations.WIDER_LIST)), set(run.read_names(run.WIDER_CASES)))
         document = '\n| `listed` | text |'
         self.assertEqual(expectations.parse('# comment\nlisted\ta case\tcause\n', document),
                          {'a case': ('listed', re.compile('cause'))})
