@@ -623,6 +623,7 @@ class Http(unittest.TestCase):
         self.assertRegex(self.curl("/old"), rb"^(one|two) /old 0 127\.0\.0\.1$")
         self.assertIn(b"HTTP/2 200", self.curl("-I", "/a"))
         self.assertIn(b"HTTP/2 204", self.curl("-i", "/none"))
+        self.assertIn(b"HTTP/2 200", self.curl("-i", "-A", "ends with a space ", "/a"))
         with tempfile.NamedTemporaryFile() as body:
             body.write(b"y" * 3000000)
             body.flush()

@@ -224,6 +224,8 @@ static nghttp2_session *session_new(struct h2 *h2)
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
     nghttp2_option_set_max_continuations(option, CONTINUATIONS_MAX);
+    /* Go's clients send values with spaces around them. The HTTP/1 parser removes those later. */
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
     ASSERT(nghttp2_session_server_new2(&session, callbacks, h2, option) == 0);
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(option);
