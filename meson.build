@@ -77,7 +77,7 @@ modules = [
   'core/controllers', 'core/alerts', 'core/acme', 'core/gateway', 'core/step',
   'node/pool', 'node/worker', 'node/dirtree', 'node/tls', 'node/tcp', 'node/resolver', 'node/transport', 'node/disk', 'node/runtime',
   'node/image', 'node/network', 'node/http', 'node/grpc',
-  'node/registry', 'node/repository', 'node/source', 'node/build', 'node/device', 'node/volume',
+  'node/registry', 'node/repository', 'node/source', 'node/build', 'node/device', 'node/csi', 'node/volume',
   'ingress/routing', 'ingress',
   'dashboard', 'api',
   'agent',

@@ -1,9 +1,10 @@
-/* Fuzzes what a device plugin sends: the input goes to a gRPC client, to a server, and to the
- * readers of the plugin's messages. Checks that fragmentation does not change the responses. */
+/* Fuzzes what a device plugin or a CSI driver sends: the input goes to a gRPC client, to a server,
+ * and to the readers of the messages. Checks that fragmentation does not change the responses. */
 #include <stdlib.h>
 
 #include "base/bytes.h"
 #include "grpc/session.h"
+#include "messages.h"
 #include "plugin_messages.h"
 
 static int read_all(void *user, const char *method, struct bytes message, struct buf *response,
@@ -16,6 +17,10 @@ static int read_all(void *user, const char *method, struct bytes message, struct
     struct arena arena;
     (void)user;
     arena_init(&arena, SIZE_MAX);
+    json_auto_t *driver = json_object();
+    (void)csi_read_plugin_info(message, driver, &ERROR_INIT);
+    (void)csi_read_node_info(message, driver, &ERROR_INIT);
+    (void)csi_read_capabilities(message, driver, &ERROR_INIT);
     (void)plugin_read_options(message);
     (void)plugin_read_devices(message, &arena, &kind, &ERROR_INIT);
     (void)plugin_read_allocation(message, &table, &arena, &edits, &ERROR_INIT);

@@ -37,7 +37,7 @@ fuzz_harnesses = [
   ['delta', [dirtree_dep, dirtree_private_dep], []],
   ['channels', [websocket_dep, spdy_dep], []],
   ['repository', [repository_private_dep], []],
-  ['grpc', [grpc_dep, device_dep, device_private_dep], []],
+  ['grpc', [grpc_dep, device_dep, device_private_dep, csi_dep, csi_private_dep], []],
   ['grpc_health', [runtime_dep, runtime_private_dep], []],
   ['gauges', [agent_dep, model_dep, declare_dependency(include_directories: include_directories('../../src/agent'))], []],
   ['seccomp_profile', [runtime_dep, runtime_private_dep], []],

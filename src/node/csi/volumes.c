@@ -1,0 +1,281 @@
+/* The table of volumes and their mounts. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "csi_internal.h"
+#include "messages.h"
+#include "model/encoding/json_field.h"
+#include "records.h"
+
+/* Also bounds what accumulates while a driver does not unmount. */
+#define MOUNTS_MAX 4096
+
+/* ---- The table */
+
+static bool has_same(const json_t *a, const json_t *b, const char *member)
+{
+    return strcmp(field_text(a, member), field_text(b, member)) == 0;
+}
+
+static struct csi_volume *find_volume(const struct csi *csi, const json_t *record)
+{
+    struct csi_volume *volume;
+    LIST_FOREACH (volume, &csi->volumes, in_csi)
+        if (has_same(volume->staging.record, record, CSI_RECORD_HANDLE) &&
+            has_same(volume->staging.record, record, CSI_RECORD_DRIVER))
+            break;
+    return volume;
+}
+
+static struct csi_volume *ensure_volume(struct csi *csi, const json_t *record)
+{
+    buf_auto_t path = BUF_INIT;
+    struct csi_volume *volume = find_volume(csi, record);
+    if (volume != NULL)
+        return volume;
+    csi_staging_path(csi->options.dir, record, &path);
+    volume = MEM_NEW(struct csi_volume);
+    volume->csi = csi;
+    volume->staging =
+        (struct csi_point){.path = mem_strdup(buf_text(&path)), .record = json_deep_copy(record)};
+    (void)json_object_del(volume->staging.record, CSI_RECORD_POD);
+    LIST_INSERT_HEAD(&csi->volumes, volume, in_csi);
+    return volume;
+}
+
+static struct csi_mount *add_target(struct csi_volume *volume, const char *path, json_t *record)
+{
+    struct csi_mount *mount = MEM_NEW(struct csi_mount);
+    mount->target = (struct csi_point){.path = mem_strdup(path), .record = json_incref(record)};
+    mount->is_needed = true;
+    LIST_INSERT_HEAD(&volume->mounts, mount, in_volume);
+    volume->csi->mounts_count++;
+    return mount;
+}
+
+static void point_fini(struct csi_point *point)
+{
+    mem_free(point->path);
+    json_decref(point->record);
+}
+
+static void free_mount(struct csi_volume *volume, struct csi_mount *mount)
+{
+    LIST_REMOVE(mount, in_volume);
+    volume->csi->mounts_count--;
+    volume->csi->has_changed = true;
+    point_fini(&mount->target);
+    json_decref(mount->request);
+    mem_free(mount);
+}
+
+static void free_volume(struct csi_volume *volume)
+{
+    while (!LIST_EMPTY(&volume->mounts))
+        free_mount(volume, LIST_FIRST(&volume->mounts));
+    LIST_REMOVE(volume, in_csi);
+    volume->csi->has_changed = true;
+    grpc_cancel(volume->call);
+    point_fini(&volume->staging);
+    json_decref(volume->expansion);
+    mem_free(volume);
+}
+
+void csi_volumes_free(struct csi *csi)
+{
+    while (!LIST_EMPTY(&csi->volumes))
+        free_volume(LIST_FIRST(&csi->volumes));
+}
+
+static void load_point(void *context, const char *path, json_t *record)
+{
+    struct csi_volume *volume = ensure_volume(context, record);
+    struct csi_point *point = field_at(record, CSI_RECORD_POD) != NULL
+                                  ? &add_target(volume, path, record)->target
+                                  : &volume->staging;
+    point->state = CSI_POINT_RECORDED;
+}
+
+void csi_volumes_load(struct csi *csi)
+{
+    csi_records_each(csi->options.dir, csi->options.owner, load_point, csi);
+}
+
+void csi_volumes_advance(struct csi *csi)
+{
+    struct csi_volume *volume, *next_volume;
+    struct csi_mount *mount, *next;
+    LIST_FOREACH_SAFE(volume, &csi->volumes, in_csi, next_volume)
+    {
+        LIST_FOREACH_SAFE(mount, &volume->mounts, in_volume, next)
+        if (!mount->is_needed && mount->target.state == CSI_POINT_ABSENT && mount != volume->mount)
+            free_mount(volume, mount);
+        if (LIST_EMPTY(&volume->mounts) && volume->staging.state == CSI_POINT_ABSENT &&
+            volume->operation == NULL)
+            free_volume(volume);
+        else
+            csi_operation_start_next(volume);
+    }
+}
+
+/* ---- Publishing */
+
+/* Finds the mount at a target path, in any volume. O(mounts). */
+static struct csi_mount *find_target(const struct csi *csi, const json_t *request, struct buf *path)
+{
+    struct csi_volume *volume;
+    struct csi_mount *mount;
+    csi_target_path(csi->options.dir, field_text(request, "podUID"), field_text(request, "name"),
+                    path);
+    LIST_FOREACH (volume, &csi->volumes, in_csi)
+        LIST_FOREACH (mount, &volume->mounts, in_volume)
+            if (strcmp(mount->target.path, buf_text(path)) == 0)
+                return mount;
+    return NULL;
+}
+
+static bool is_mount_of(const struct csi_mount *mount, const json_t *record)
+{
+    return has_same(mount->target.record, record, CSI_RECORD_POD) &&
+           has_same(mount->target.record, record, CSI_RECORD_HANDLE) &&
+           has_same(mount->target.record, record, CSI_RECORD_DRIVER);
+}
+
+static void replace_request(json_t **slot, const json_t *request)
+{
+    json_decref(*slot);
+    *slot = json_deep_copy(request);
+}
+
+static int explain_wait(const struct csi_volume *volume, const struct csi_mount *mount,
+                        struct error *error)
+{
+    const char *driver = field_text(volume->staging.record, CSI_RECORD_DRIVER);
+    const char *operation = csi_operation_name(volume);
+    if (csi_driver_find(volume->csi, driver, error) == NULL)
+        return -1;
+    if (mount->retry.error.code != ERROR_NONE)
+        return error_set(error, ERROR_IO, "%s", mount->retry.error.message);
+    if (operation != NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "waiting for %s (CSI driver %s)", operation,
+                         driver);
+    return error_set(error, ERROR_UNAVAILABLE, "waiting for CSI driver %s%s", driver,
+                     volume->is_draining ? " to unmount the volume for an earlier pod" : "");
+}
+
+int csi_publish(struct csi *csi, const json_t *request, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    json_auto_t *record = csi_record_new(request, csi->options.owner);
+    struct csi_mount *mount = find_target(csi, request, &path);
+    if (!csi_is_driver_name(field_text(request, "driver")))
+        return error_set(error, ERROR_INVALID, "the name of the CSI driver is invalid");
+    if (mount != NULL && !(mount->is_needed && is_mount_of(mount, record)))
+        return error_set(error, ERROR_UNAVAILABLE, "%s is still in use", buf_text(&path));
+    if (mount == NULL && csi->mounts_count >= MOUNTS_MAX)
+        return error_set(error, ERROR_LIMIT, "a node can have at most %d mounts of CSI volumes",
+                         MOUNTS_MAX);
+    struct csi_volume *volume = ensure_volume(csi, record);
+    if (mount == NULL)
+        mount = add_target(volume, buf_text(&path), record);
+    if (mount->target.state == CSI_POINT_READY)
+        return 0;
+    if (mount->request == NULL)
+        csi_note_change(csi);
+    replace_request(&mount->request, request);
+    return explain_wait(volume, mount, error);
+}
+
+void csi_republish(struct csi *csi, const json_t *request)
+{
+    buf_auto_t path = BUF_INIT;
+    json_auto_t *record = csi_record_new(request, csi->options.owner);
+    struct csi_mount *mount = find_target(csi, request, &path);
+    if (mount == NULL || !mount->is_needed || !is_mount_of(mount, record))
+        return;
+    replace_request(&mount->request, request);
+    csi_note_change(csi);
+}
+
+void csi_expand(struct csi *csi, const json_t *request, uint64_t size_bytes)
+{
+    json_auto_t *record = csi_record_new(request, csi->options.owner);
+    struct csi_volume *volume = find_volume(csi, record);
+    if (volume == NULL || volume->is_draining || volume->operation != NULL ||
+        volume->expanded_bytes >= size_bytes)
+        return;
+    if (volume->expansion == NULL)
+        csi_note_change(csi);
+    replace_request(&volume->expansion, request);
+    volume->wanted_bytes = size_bytes;
+}
+
+void csi_retain(struct csi *csi, const json_t *pod_ids)
+{
+    struct csi_volume *volume;
+    struct csi_mount *mount;
+    LIST_FOREACH (volume, &csi->volumes, in_csi) {
+        bool is_needed = false;
+        LIST_FOREACH (mount, &volume->mounts, in_volume) {
+            const char *id = field_text(mount->target.record, CSI_RECORD_POD);
+            if (mount->is_needed && json_object_get(pod_ids, id) == NULL) {
+                mount->is_needed = false;
+                csi_retry_note(csi, &mount->retry, NULL);
+            }
+            is_needed = is_needed || mount->is_needed;
+        }
+        if (!is_needed && !volume->is_draining) {
+            volume->is_draining = true;
+            csi_retry_note(csi, &volume->retry, NULL);
+        }
+    }
+}
+
+/* ---- Queries */
+
+struct volume_visitor {
+    void (*visit)(void *context, const struct csi_volume_state *volume);
+    void *context;
+};
+
+static void visit_point(const struct volume_visitor *visitor, const struct csi_volume *volume,
+                        const struct csi_point *point, bool is_needed,
+                        const struct csi_retry *retry)
+{
+    struct error missing = ERROR_INIT;
+    struct csi_volume_state state = {.name = field_text(point->record, CSI_RECORD_NAME),
+                                     .claim = field_text(point->record, CSI_RECORD_CLAIM),
+                                     .is_needed = is_needed,
+                                     .expanded_bytes = volume->expanded_bytes,
+                                     .problem = retry->error.message};
+    if (!is_needed && point->state != CSI_POINT_ABSENT &&
+        csi_driver_find(volume->csi, field_text(point->record, CSI_RECORD_DRIVER), &missing) ==
+            NULL) {
+        (void)error_prefix(&missing, "cannot unmount volume %s", state.name);
+        state.problem = missing.message;
+    }
+    visitor->visit(visitor->context, &state);
+}
+
+void csi_each_volume(const struct csi *csi,
+                     void (*visit)(void *context, const struct csi_volume_state *volume),
+                     void *context)
+{
+    const struct volume_visitor visitor = {visit, context};
+    const struct csi_volume *volume;
+    const struct csi_mount *mount;
+    LIST_FOREACH (volume, &csi->volumes, in_csi) {
+        LIST_FOREACH (mount, &volume->mounts, in_volume) {
+            const bool is_needed = mount->is_needed && !volume->is_draining;
+            visit_point(&visitor, volume, &mount->target, is_needed,
+                        is_needed ? &volume->retry : &mount->retry);
+        }
+        if (volume->is_draining || LIST_EMPTY(&volume->mounts))
+            visit_point(&visitor, volume, &volume->staging, false, &volume->retry);
+    }
+}
+
+bool csi_has_volumes(const struct csi *csi)
+{
+    return !LIST_EMPTY(&csi->volumes);
+}

@@ -1,0 +1,384 @@
+/* Tests the order of a driver's calls through failures and restarts. The driver here mounts
+ * nothing; tests/cluster/74-csi.sh runs one that does, and checks the fields of the requests. */
+#include <check.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "csi/csi.h"
+#include "dirtree/dirtree.h"
+#include "grpc/socket.h"
+#include "messages.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/protobuf.h"
+
+#define RUN_UNTIL(condition)                                                                       \
+    while (!(condition))                                                                           \
+    (void)uv_run(&loop, UV_RUN_ONCE)
+
+static uv_loop_t loop;
+static char dir[64];
+static struct csi *csi;
+static struct grpc_server *server;
+static struct buf calls; /* The names of the driver's volume calls, each followed by a space. */
+static struct buf path;
+static const char *failing; /* The method that fails, or "". */
+static const char *version;
+static int verdict; /* What the registrar was last told: 1, 0, or -1 if nothing. */
+static size_t failures_count;
+
+static const char *path_of(const char *rest)
+{
+    buf_clear(&path);
+    buf_printf(&path, "%s/%s", dir, rest);
+    return buf_text(&path);
+}
+
+static void put_nested(uint32_t outer, uint32_t inner, uint64_t value, struct buf *output)
+{
+    buf_auto_t leaf = BUF_INIT, middle = BUF_INIT;
+    model_protobuf_put_number(1, value, &leaf);
+    model_protobuf_put_bytes(inner, bytes_of_buf(&leaf), &middle);
+    model_protobuf_put_bytes(outer, bytes_of_buf(&middle), output);
+}
+
+static int serve(void *user, const char *method, struct bytes request, struct buf *response,
+                 struct error *error)
+{
+    const char *name = strrchr(method, '/') + 1;
+    (void)user;
+    if (strcmp(name, "GetInfo") == 0) {
+        model_protobuf_put_bytes(1, bytes_of_string("CSIPlugin"), response);
+        model_protobuf_put_bytes(2, bytes_of_string("disk.example"), response);
+        model_protobuf_put_bytes(4, bytes_of_string(version), response);
+    } else if (strcmp(name, "NodeGetInfo") == 0) {
+        model_protobuf_put_bytes(1, bytes_of_string("node-1"), response);
+    } else if (strcmp(name, "NodeGetCapabilities") == 0) {
+        put_nested(1, 1, CSI_CAN_STAGE, response);
+        put_nested(1, 1, CSI_CAN_EXPAND, response);
+    } else if (strcmp(name, "NotifyRegistrationStatus") == 0) {
+        verdict = request.data[1];
+    } else {
+        buf_printf(&calls, "%.*s ", (int)(strlen(name) - strlen("NodeVolume")), name + 4);
+    }
+    return strcmp(name, failing) == 0 ? error_set(error, ERROR_IO, "no disk") : 0;
+}
+
+static int on_register(void *user, const json_t *driver, struct error *error)
+{
+    (void)user, (void)error;
+    ck_assert_str_eq(field_text(driver, "nodeID"), "node-1");
+    return 0;
+}
+
+static void on_change(void *user)
+{
+    (void)user;
+}
+
+static void on_failure(void *user, const struct error *error)
+{
+    (void)user, (void)error;
+    failures_count++;
+}
+
+static void start_node(const char *owner)
+{
+    csi_close(csi);
+    csi = csi_open(
+        &(struct csi_options){&loop, dir, owner, NULL, on_register, on_change, on_failure});
+    ck_assert_int_eq(csi_serve(csi, &ERROR_INIT), 0);
+}
+
+static void start_driver(void)
+{
+    verdict = -1;
+    ck_assert_int_eq(grpc_server_open(&loop, path_of("plugins_registry/disk.sock"), serve, NULL,
+                                      &server, &ERROR_INIT),
+                     0);
+    RUN_UNTIL(verdict >= 0);
+}
+
+static size_t drivers_count(void)
+{
+    json_auto_t *drivers = csi_list_drivers(csi);
+    return json_array_size(drivers);
+}
+
+static void stop_driver(void)
+{
+    grpc_server_close(server);
+    server = NULL;
+    ck_assert_int_eq(unlink(path_of("plugins_registry/disk.sock")), 0);
+    RUN_UNTIL(drivers_count() == 0);
+}
+
+static void setup(void)
+{
+    strcpy(dir, "/tmp/shoal-csi-XXXXXX");
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    ck_assert_int_eq(uv_loop_init(&loop), 0);
+    calls = BUF_INIT;
+    path = BUF_INIT;
+    failing = "";
+    version = "1.0.0";
+    start_node("me");
+}
+
+static void teardown(void)
+{
+    csi_close(csi);
+    grpc_server_close(server);
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    ck_assert_int_eq(uv_loop_close(&loop), 0);
+    (void)dirtree_remove(AT_FDCWD, dir);
+    buf_fini(&calls);
+    buf_fini(&path);
+}
+
+static json_t *request_of(const char *pod)
+{
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "driver", "disk.example", "podID", pod,
+                     "podUID", pod, "name", "pv", "claim", "a/data", "volumeHandle", "disk-1");
+}
+
+/* Returns "" if the volume is mounted. */
+static const char *publish(const char *pod)
+{
+    static struct error error;
+    json_auto_t *request = request_of(pod);
+    return csi_publish(csi, request, &error) == 0 ? "" : error.message;
+}
+
+static void retain(const char *ids)
+{
+    json_auto_t *object = json_loads(ids, 0, NULL);
+    csi_retain(csi, object);
+}
+
+static void expect_calls(const char *expected)
+{
+    ck_assert_str_eq(buf_text(&calls), expected);
+    buf_clear(&calls);
+}
+
+static void mount_for(const char *pod)
+{
+    RUN_UNTIL(publish(pod)[0] == '\0');
+}
+
+static void unmount_all(void)
+{
+    retain("{}");
+    RUN_UNTIL(!csi_has_volumes(csi));
+}
+
+static struct {
+    uint64_t expanded_bytes;
+    char problem[ERROR_MESSAGE_BYTES_MAX];
+} seen;
+
+static void note_volume(void *context, const struct csi_volume_state *volume)
+{
+    (void)context;
+    seen.expanded_bytes = volume->expanded_bytes;
+    if (volume->problem[0] != '\0' && seen.problem[0] == '\0')
+        (void)snprintf(seen.problem, sizeof(seen.problem), "%s", volume->problem);
+}
+
+static bool has_problem(const char *part)
+{
+    seen.problem[0] = '\0';
+    csi_each_volume(csi, note_volume, NULL);
+    return strstr(seen.problem, part) != NULL;
+}
+
+START_TEST(pods_share_a_staged_volume_and_leave_nothing)
+{
+    start_driver();
+    mount_for("a");
+    mount_for("b");
+    expect_calls("Stage Publish Publish ");
+    retain("{\"b\": true}");
+    RUN_UNTIL(access(path_of("pods/a"), F_OK) < 0);
+    expect_calls("Unpublish ");
+    unmount_all();
+    expect_calls("Unpublish Unstage ");
+    ck_assert(rmdir(path_of("pods")) == 0 && rmdir(path_of("plugins")) == 0);
+}
+END_TEST
+
+START_TEST(a_pod_waits_for_its_driver_and_learns_of_failures)
+{
+    ck_assert_ptr_nonnull(strstr(publish("a"), "disk.example is not registered"));
+    failing = "NodeStageVolume";
+    start_driver();
+    RUN_UNTIL(strstr(publish("a"), "no disk") != NULL);
+    ck_assert_str_eq(publish("a"), "NodeStageVolume failed for volume pv of CSI driver "
+                                   "disk.example: gRPC status 2: no disk");
+    failing = "";
+    mount_for("a");
+    expect_calls("Stage Stage Publish ");
+}
+END_TEST
+
+/* A call that failed may still have mounted something. */
+START_TEST(a_failed_stage_is_undone)
+{
+    failing = "NodeStageVolume";
+    start_driver();
+    RUN_UNTIL(strstr(publish("a"), "no disk") != NULL);
+    unmount_all();
+    expect_calls("Stage Unpublish Unstage ");
+}
+END_TEST
+
+START_TEST(a_volume_that_lost_its_last_pod_is_staged_anew)
+{
+    start_driver();
+    mount_for("a");
+    stop_driver();
+    retain("{}");
+    ck_assert(has_problem("cannot unmount volume pv: CSI driver disk.example is not registered"));
+    ck_assert_str_ne(publish("b"), "");
+    start_driver();
+    mount_for("b");
+    expect_calls("Stage Publish Unpublish Unstage Stage Publish ");
+}
+END_TEST
+
+START_TEST(a_volume_is_not_unstaged_while_it_is_published)
+{
+    start_driver();
+    mount_for("a");
+    failing = "NodeUnpublishVolume";
+    retain("{}");
+    RUN_UNTIL(has_problem("NodeUnpublishVolume failed"));
+    failing = "";
+    unmount_all();
+    expect_calls("Stage Publish Unpublish Unpublish Unstage ");
+}
+END_TEST
+
+START_TEST(mounts_survive_a_restart)
+{
+    start_driver();
+    mount_for("running");
+    mount_for("rebooted");
+    mount_for("deleted");
+    buf_clear(&calls);
+    start_node("another");
+    ck_assert(!csi_has_volumes(csi));
+    start_node("me");
+    retain("{\"running\": true, \"rebooted\": true}");
+    RUN_UNTIL(access(path_of("pods/deleted"), F_OK) < 0);
+    expect_calls("Unpublish ");
+    mount_for("rebooted");
+    expect_calls("Stage Publish ");
+    start_node("me");
+    unmount_all();
+    expect_calls("Unpublish Unpublish Unstage ");
+}
+END_TEST
+
+START_TEST(files_at_a_mount_point_are_never_deleted)
+{
+    static const char kept[] = "pods/a/volumes/kubernetes.io~csi/pv/mount/data";
+    start_driver();
+    mount_for("a");
+    ck_assert_int_eq(mkdir(path_of("pods/a/volumes/kubernetes.io~csi/pv/mount"), 0700), 0);
+    ck_assert_int_eq(mkdir(path_of(kept), 0700), 0);
+    unmount_all();
+    ck_assert_int_eq(access(path_of(kept), F_OK), 0);
+}
+END_TEST
+
+START_TEST(a_mount_that_the_driver_leaves_is_kept_until_a_purge)
+{
+    static const char target[] = "pods/a/volumes/kubernetes.io~csi/pv/mount";
+    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    start_driver();
+    mount_for("a");
+    ck_assert_int_eq(mkdir(path_of(target), 0700), 0);
+    ck_assert_int_eq(mount("disk", path_of(target), "tmpfs", 0, NULL), 0);
+    retain("{}");
+    RUN_UNTIL(has_problem("the driver has left"));
+    expect_calls("Stage Publish Unpublish ");
+    csi_purge(dir, "me");
+    unmount_all();
+    expect_calls("Unpublish Unstage ");
+}
+END_TEST
+
+START_TEST(a_mounted_volume_is_expanded_once_and_republished_on_request)
+{
+    json_auto_t *request = request_of("a");
+    start_driver();
+    mount_for("a");
+    failing = "NodeExpandVolume";
+    csi_expand(csi, request, 2000);
+    RUN_UNTIL(has_problem("NodeExpandVolume failed"));
+    ck_assert_uint_eq(seen.expanded_bytes, 0);
+    failing = "";
+    RUN_UNTIL(!has_problem("failed"));
+    ck_assert_uint_eq(seen.expanded_bytes, 2000);
+    csi_expand(csi, request, 2000);
+    expect_calls("Stage Publish Expand Expand ");
+    csi_republish(csi, request);
+    RUN_UNTIL(calls.size_bytes > 0);
+    unmount_all();
+    expect_calls("Publish Unpublish Unstage ");
+}
+END_TEST
+
+START_TEST(a_registrar_learns_that_its_driver_is_rejected)
+{
+    version = _i == 0 ? "0.3.0" : "v1.2.0";
+    failing = _i == 0 ? "" : "NodeGetInfo";
+    start_driver();
+    ck_assert(verdict == 0 && drivers_count() == 0 && failures_count == 1);
+    version = "v1.2.0";
+    failing = "";
+    RUN_UNTIL(verdict == 1);
+    ck_assert_uint_eq(drivers_count(), 1);
+}
+END_TEST
+
+START_TEST(the_name_of_a_driver_cannot_leave_its_directory)
+{
+    ck_assert(csi_is_driver_name("ebs.csi.aws.com"));
+    ck_assert(!csi_is_driver_name("") && !csi_is_driver_name("..") && !csi_is_driver_name("a/b"));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("csi");
+    TCase *tcase = tcase_create("csi");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_set_timeout(tcase, 30);
+    tcase_add_test(tcase, pods_share_a_staged_volume_and_leave_nothing);
+    tcase_add_test(tcase, a_pod_waits_for_its_driver_and_learns_of_failures);
+    tcase_add_test(tcase, a_failed_stage_is_undone);
+    tcase_add_test(tcase, a_volume_that_lost_its_last_pod_is_staged_anew);
+    tcase_add_test(tcase, a_volume_is_not_unstaged_while_it_is_published);
+    tcase_add_test(tcase, mounts_survive_a_restart);
+    tcase_add_test(tcase, files_at_a_mount_point_are_never_deleted);
+    if (geteuid() == 0)
+        tcase_add_test(tcase, a_mount_that_the_driver_leaves_is_kept_until_a_purge);
+    tcase_add_test(tcase, a_mounted_volume_is_expanded_once_and_republished_on_request);
+    tcase_add_loop_test(tcase, a_registrar_learns_that_its_driver_is_rejected, 0, 2);
+    tcase_add_test(tcase, the_name_of_a_driver_cannot_leave_its_directory);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    const int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
