@@ -20,6 +20,7 @@
 /* Work that a subsystem needs from one above it. */
 enum agent_work {
     WORK_WAITING_PODS,  /* Something that pods may be waiting for is now available. */
+    WORK_ENDED_PODS,    /* Pods have finished or are gone. */
     WORK_PULL_PROGRESS, /* Image pulls have advanced. */
     WORK_SAVED_FILES,   /* The output files of a pipeline step have been saved. */
     WORK_DNS_ADDRESS,   /* The pod subnet has changed, and with it the DNS server's address. */
@@ -62,6 +63,7 @@ struct agent {
     struct image_store *image_store;
     struct runtime *runtime;
     struct jobs *jobs;
+    struct csi *csi;
 
     /* The subsystems. */
     struct stepper *stepper;
@@ -80,6 +82,7 @@ struct agent {
     struct backups *backups;
     struct network *network;
     struct ingress_proxy *ingress_proxy;  /* NULL in safe mode. */
+    struct csi_node *csi_node;            /* NULL while `csi` is. */
     struct acme_calls *acme_calls;        /* NULL in safe mode. */
     struct ingress_drain *ingress_drain;  /* NULL unless ingress requests are draining. */
     struct scrapes *scrapes;              /* NULL unless pods are being scraped. */

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "builds/builds.h"
 #include "cluster/labels.h"
+#include "csi_node.h"
 #include "device_scan.h"
 #include "host_info.h"
 #include "images/images.h"
@@ -46,6 +47,7 @@ static void on_adoption_done(void *user)
 {
     struct agent *agent = user;
     device_scan_open_plugins(agent);
+    csi_node_open(agent, agent->devices->plugins != NULL);
     pods_unpin_unknown(agent);
     tenant_tags_adopt(agent);
     step_files_remove_orphans(agent);
@@ -227,5 +229,6 @@ void containers_close(struct agent *agent)
         tear_down(agent);
     runtime_close(agent->runtime);
     pods_close(agent);
+    csi_node_close(agent);
     device_scan_close_plugins(agent);
 }

@@ -19,6 +19,7 @@
 #include "network/services.h"
 #include "pipelines/mlflow.h"
 #include "pods/configs.h"
+#include "pods/csi_volumes.h"
 #include "pods/pod_object.h"
 #include "pods/pods.h"
 #include "shoal/quarantine.h"
@@ -165,6 +166,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
 
 static void (*const work_functions[WORK_COUNT])(struct agent *agent) = {
     [WORK_WAITING_PODS] = pods_try_waiting,
+    [WORK_ENDED_PODS] = csi_volumes_release,
     [WORK_PULL_PROGRESS] = pods_report_progress,
     [WORK_SAVED_FILES] = pods_report_saved,
     [WORK_DNS_ADDRESS] = ingress_proxy_update_listeners,

@@ -13,6 +13,7 @@
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/qos.h"
+#include "model/validation/node.h"
 #include "podspec/devices.h"
 #include "runtime/runtime.h"
 #include "state/persistence.h"
@@ -157,6 +158,28 @@ void labels_set(void *context, const json_t *node)
     MEM_AUTO char *text = json_dumps(agent->cluster->labels, JSON_COMPACT);
     state_put_meta(agent, LABELS_KEY, text);
     labels_report(agent);
+}
+
+int labels_add(struct agent *agent, json_t *labels, struct error *error)
+{
+    struct labels storage;
+    struct wire_member record = {.node = 0};
+    labels_fill(agent, &storage, &record);
+    json_auto_t *node = labels_describe(&record);
+    json_t *current = field_at(node, "metadata.labels");
+    const size_t count = json_object_size(current);
+    JSON_OBJECT_FOREACH (name, value, labels) {
+        const json_t *old = json_object_get(current, name);
+        if (old != NULL && !json_equal(old, value))
+            return error_set(error, ERROR_CONFLICT, "the node's label %s is \"%s\", not \"%s\"",
+                             name, json_text(old), json_text(value));
+        (void)json_object_set(current, name, value);
+    }
+    if (model_node_check_labels_and_taints(node, error) < 0)
+        return -1;
+    if (json_object_size(current) > count)
+        labels_set(agent, node);
+    return 0;
 }
 
 void labels_report(struct agent *agent)

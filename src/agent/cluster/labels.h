@@ -25,6 +25,8 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
 json_t *labels_describe(const struct wire_member *record);
 /* Implements `struct api_host_node`. `context` is the agent. */
 void labels_set(void *context, const json_t *node);
+/* Adds labels as a user would, unless they are invalid or the node has other values for them. */
+int labels_add(struct agent *agent, json_t *labels, struct error *error);
 /* Reports the current labels, taints and devices to the core. */
 void labels_report(struct agent *agent);
 

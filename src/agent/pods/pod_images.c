@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "compose_settings.h"
 #include "configs.h"
+#include "csi_volumes.h"
 #include "host_info.h"
 #include "images/image_scope.h"
 #include "images/namespace_images.h"
@@ -350,7 +351,8 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
     if (result == 0 &&
         (check_runtime_class(agent, podspec->spec.runtime_class, error) < 0 ||
-         pvc_read(agent, podspec, error) < 0 || remote_servers_find(agent, podspec, error) < 0)) {
+         pvc_read(agent, podspec, error) < 0 || remote_servers_find(agent, podspec, error) < 0 ||
+         csi_volumes_publish(agent, podspec, &place, error) < 0)) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
         result = -1;
     }

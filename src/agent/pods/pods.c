@@ -6,7 +6,9 @@
 #include "agent_internal.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "configs.h"
+#include "csi_volumes.h"
 #include "images/pulls.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "network/policies.h"
@@ -35,7 +37,8 @@
 /* If a failed attempt to start a pod used this much CPU time, the pod is retried with backoff. */
 #define START_COSTLY_US 100000
 /* The agent does not follow assignments, so a rank polls for the others. */
-#define GANG_POLL_MS 100
+#define GANG_POLL_MS   100
+#define DRIVER_POLL_MS 100 /* While the stop of a CSI driver is delayed. */
 
 static bool is_leftover(const struct agent_pod *pod)
 {
@@ -87,6 +90,7 @@ void agent_pods_init(struct agent *agent)
     TAILQ_INIT(&pods->start_queue);
     agent_timer_init(agent, &pods->start_timer);
     agent_timer_init(agent, &pods->gang_timer);
+    agent_timer_init(agent, &pods->driver_timer);
     agent_timer_init(agent, &pods->configs_timer);
 }
 
@@ -127,6 +131,7 @@ static void pods_drop(struct agent *agent, struct agent_pod *pod)
     pulls_leave(pod);
     devices_release(agent, pod->uid);
     pods_remove(agent, pod);
+    agent_due(agent, WORK_ENDED_PODS);
 }
 
 /* Releases the pod's image pins, config files and step files. */
@@ -303,29 +308,69 @@ void pods_start(struct agent *agent, const struct effect *effect)
     start_queued(agent);
 }
 
-void pods_stop(struct agent *agent, const struct effect *effect)
+/* ---- Stopping */
+
+static void stop_now(struct agent *agent, struct agent_pod *pod, uint32_t grace_ms,
+                     const char *reason)
 {
-    struct error error = ERROR_INIT;
     char id[RUNTIME_POD_ID_CHARS + 1];
-    struct agent_pod *pod = agent_pod_find(agent, effect->pod_uid);
-    uint32_t grace_ms =
-        effect->duration_ms > UINT32_MAX ? UINT32_MAX : (uint32_t)effect->duration_ms;
-    pod_id_format(effect->pod_uid, id);
-    if (pod == NULL)
-        pod = pods_add(agent, effect->pod_uid);
-    if (is_leftover(pod)) { /* The pod has not run since the host rebooted. */
-        agent_pod_set_state(pod, AGENT_POD_LEFTOVER);
-        (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
-        return;
-    }
-    if (runtime_stop_pod(agent->runtime, id, grace_ms, (const char *)effect->text.data, &error) ==
-        0) {
+    pod_id_format(pod->uid, id);
+    pod->delayed_stop.since_boot_ms = 0;
+    if (runtime_stop_pod(agent->runtime, id, grace_ms, reason, &ERROR_INIT) == 0) {
         agent_pod_set_state(pod, AGENT_POD_STOPPING);
         return;
     }
     (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
     pods_unpin(agent, pod->uid);
     pods_drop(agent, pod);
+}
+
+static void on_driver_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    if (agent->closing)
+        return;
+    const uint64_t unmount_ms = csi_volumes_unmount_ms(agent);
+    bool has_delayed = false;
+    for (struct agent_pod *pod = pods_next(agent, NULL), *next; pod != NULL; pod = next) {
+        struct delayed_stop *stop = &pod->delayed_stop;
+        next = pods_next(agent, pod);
+        if (stop->since_boot_ms == 0)
+            continue;
+        stop->delay_ms = unmount_ms > 0 ? max_u64(stop->delay_ms, unmount_ms) : 0;
+        if (agent_now().boot_ms < stop->since_boot_ms + stop->delay_ms)
+            has_delayed = true;
+        else
+            stop_now(agent, pod, stop->grace_ms, stop->reason);
+    }
+    if (!has_delayed)
+        (void)uv_timer_stop(timer);
+}
+
+/* The pod of a CSI driver outlives the pods that stop along with it, as in a shutdown, because only
+ * it can unmount their volumes. A second request stops it at once. */
+void pods_stop(struct agent *agent, const struct effect *effect)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    struct agent_pod *pod = agent_pod_find(agent, effect->pod_uid);
+    const uint32_t grace_ms = (uint32_t)min_u64(effect->duration_ms, UINT32_MAX);
+    const char *reason = effect->text.data != NULL ? (const char *)effect->text.data : "";
+    pod_id_format(effect->pod_uid, id);
+    if (pod == NULL)
+        pod = pods_add(agent, effect->pod_uid);
+    if (is_leftover(pod)) { /* The pod has not run since the host rebooted. */
+        agent_pod_set_state(pod, AGENT_POD_LEFTOVER);
+        (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
+    } else if (pod->state == AGENT_POD_STARTED && pod->delayed_stop.since_boot_ms == 0 &&
+               csi_volumes_may_need(agent, id)) {
+        pod->delayed_stop =
+            (struct delayed_stop){.since_boot_ms = agent_now().boot_ms, .grace_ms = grace_ms};
+        (void)snprintf(pod->delayed_stop.reason, sizeof(pod->delayed_stop.reason), "%s", reason);
+        (void)uv_timer_start(&agent->pods->driver_timer, on_driver_timer, DRIVER_POLL_MS,
+                             DRIVER_POLL_MS);
+    } else {
+        stop_now(agent, pod, grace_ms, reason);
+    }
 }
 
 void pods_limit(struct agent *agent, const struct effect *effect)
@@ -414,8 +459,10 @@ void pods_on_status(void *user, const struct runtime_status *status)
         pods_set_ip(agent, pod, ended ? 0 : load_be32(event.pod.ip + 12));
     if (!pod_status_can_skip(status, pod, policies_are_active(agent)))
         agent_step(agent, &event);
-    if (ended)
-        retry_blocked_pods(agent);
+    if (!ended)
+        return;
+    retry_blocked_pods(agent);
+    agent_due(agent, WORK_ENDED_PODS);
 }
 
 void pods_report_saved(struct agent *agent)

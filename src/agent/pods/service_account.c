@@ -10,6 +10,7 @@
 #include "base/json_text.h"
 #include "listeners/api_port.h"
 #include "model/decode/address_pool.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
@@ -198,20 +199,21 @@ static void remember_token(struct agent_pod *pod, const char *name, const char *
     (void)json_object_set_new(pod->tokens, name, json_string(token));
 }
 
-/* Adds a token to `configs`. Its issue time is rounded down, so that the file rarely changes. */
-static void put_token(struct agent *agent, const struct model_pod *spec,
-                      const struct podspec_place *place, const char *name, json_t *configs)
+/* The issue time is rounded down, so that the token rarely changes. */
+json_t *service_account_token(struct agent *agent, const struct model_pod *spec,
+                              const struct podspec_place *place, const char *audience,
+                              uint64_t ttl_s, struct error *error)
 {
     struct agent_pod *pod = agent_pod_find(agent, place->uid);
-    const char *previous = json_text(json_object_get(pod != NULL ? pod->tokens : NULL, name));
-    struct model_config_token wanted = model_config_token(name);
     char pod_uid[37], account_uid[37] = "";
     uint8_t uid[16];
-    uint64_t step_s = wanted.ttl_s / 5;
+    uint64_t step_s = ttl_s / 5;
     uint64_t issued_wall_s = agent_now().wall_ms / 1000 / step_s * step_s;
-    buf_auto_t text = BUF_INIT;
+    buf_auto_t text = BUF_INIT, name = BUF_INIT;
     json_auto_t *account = find_account(agent, spec, uid);
-    json_auto_t *audiences = wanted.audience[0] != '\0' ? json_pack("[s]", wanted.audience) : NULL;
+    json_auto_t *audiences = audience[0] != '\0' ? json_pack("[s]", audience) : NULL;
+    buf_printf(&name, "%llu/%s", (unsigned long long)ttl_s, audience);
+    const json_t *previous = json_object_get(pod != NULL ? pod->tokens : NULL, buf_text(&name));
     podspec_format_uid(place->uid, pod_uid);
     if (account != NULL)
         podspec_format_uid(uid, account_uid);
@@ -222,16 +224,33 @@ static void put_token(struct agent *agent, const struct model_pod *spec,
                                         .pod_uid = pod_uid,
                                         .audiences = audiences,
                                         .issued_wall_s = issued_wall_s,
-                                        .expires_wall_s = issued_wall_s + wanted.ttl_s};
+                                        .expires_wall_s = issued_wall_s + ttl_s};
     if (account == NULL && strcmp(spec->service_account, "default") != 0) {
-        buf_printf(&text, "serviceaccount \"%s\" not found", spec->service_account);
-        model_config_put_broken(configs, name, buf_text(&text));
-    } else if (!token_issue(agent->api, &claims, previous, &text)) {
-        model_config_put_broken(configs, name, TOKEN_NO_KEY);
-    } else {
-        model_config_put_text(configs, name, MODEL_CONFIG_TOKEN_KEY, buf_text(&text));
-        remember_token(pod, name, buf_text(&text));
+        (void)error_set(error, ERROR_NOT_FOUND, "serviceaccount \"%s\" not found",
+                        spec->service_account);
+        return NULL;
     }
+    if (!token_issue(agent->api, &claims, json_text(previous), &text)) {
+        (void)error_set(error, ERROR_UNAVAILABLE, TOKEN_NO_KEY);
+        return NULL;
+    }
+    remember_token(pod, buf_text(&name), buf_text(&text));
+    json_t *status = json_pack("{s:s}", "token", buf_text(&text));
+    field_set_time(status, "expirationTimestamp", claims.expires_wall_s * 1000);
+    return status;
+}
+
+static void put_token(struct agent *agent, const struct model_pod *spec,
+                      const struct podspec_place *place, const char *name, json_t *configs)
+{
+    struct error error = ERROR_INIT;
+    const struct model_config_token wanted = model_config_token(name);
+    json_auto_t *status =
+        service_account_token(agent, spec, place, wanted.audience, wanted.ttl_s, &error);
+    if (status != NULL)
+        model_config_put_text(configs, name, MODEL_CONFIG_TOKEN_KEY, field_text(status, "token"));
+    else
+        model_config_put_broken(configs, name, error.message);
 }
 
 bool service_account_read(struct agent *agent, const struct model_pod *spec,

@@ -15,6 +15,11 @@ struct agent;
 /* Adds the API address variables. Also adds the token volume, unless the pod or its service account
  * opts out. Call it before reading the pod's ConfigMaps and Secrets. */
 void service_account_add(const struct agent *agent, struct podspec *podspec);
+/* Returns a new token that is bound to the pod, as the status of a TokenRequest. `audience` is ""
+ * for the API. `ttl_s` is at least TOKEN_MIN_S. */
+json_t *service_account_token(struct agent *agent, const struct model_pod *spec,
+                              const struct podspec_place *place, const char *audience,
+                              uint64_t ttl_s, struct error *error);
 /* Adds the token or CA certificate that `name` (model/pod/config_refs.h) refers to. Returns false
  * if `name` refers to a stored object. */
 bool service_account_read(struct agent *agent, const struct model_pod *spec,

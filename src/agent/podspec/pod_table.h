@@ -18,6 +18,14 @@ enum agent_pod_state {
     AGENT_POD_RESTARTING, /* Likewise, but the core has since asked to start it. */
 };
 
+/* A stop that the runtime has not been asked for yet (see `pods_stop`). */
+struct delayed_stop {
+    boot_ms_t since_boot_ms; /* 0 if there is none. */
+    uint64_t delay_ms;
+    uint32_t grace_ms;
+    char reason[RUNTIME_REASON_BYTES_MAX];
+};
+
 /* A pod that the core has asked this node to run and that has not been removed yet. */
 struct agent_pod {
     RB_ENTRY(agent_pod) by_uid;
@@ -39,6 +47,7 @@ struct agent_pod {
     enum { AGENT_GANG_UNCHECKED, AGENT_GANG_AWAITED, AGENT_GANG_READY } gang;
     boot_ms_t retry_boot_ms; /* Earliest retry after the runtime rejected the pod, or 0. */
     uint64_t retry_pause_ms;
+    struct delayed_stop delayed_stop;
     /* Result of the job that wrote the pod's files. Owned; may be NULL. */
     struct error *files_result;
     json_t *tokens;        /* The tokens in its files, so that a refresh keeps them. May be NULL. */

@@ -537,6 +537,7 @@ void podspec_free(struct podspec *podspec)
     model_pod_fini(&podspec->object);
     json_decref(podspec->configs);
     json_decref(podspec->claims);
+    json_decref(podspec->external_claims);
     json_decref(podspec->servers);
     arena_fini(&podspec->arena);
     mem_free(podspec);

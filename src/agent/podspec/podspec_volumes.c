@@ -1,5 +1,6 @@
 /* Translates a pod's volumes into the runtime's description of them. */
 #include "base/json_text.h"
+#include "csi/csi.h"
 #include "image/stream.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
@@ -80,9 +81,30 @@ bool podspec_remote(const struct podspec *podspec, const struct model_volume *vo
     return true;
 }
 
-/* Serves claims too, because a claim's PersistentVolume is remote or a directory on this node. */
+/* The driver has mounted the volume under `name` (pods/csi_volumes.h). */
+static void build_external(struct podspec *podspec, const char *name, struct runtime_volume *built)
+{
+    buf_auto_t path = BUF_INIT;
+    csi_target_path(CSI_KUBELET_DIR, podspec->facts.pod_uid, name, &path);
+    built->kind = RUNTIME_VOLUME_HOST_PATH;
+    built->host_path = (const char *)arena_copy(&podspec->arena, path.data, path.size_bytes).data;
+    built->is_external = true;
+}
+
+static void build_csi(const struct volume_context *context, struct runtime_volume *built)
+{
+    build_external(context->podspec, context->volume->name, built);
+}
+
+/* Serves claims too, because a claim's PersistentVolume may be remote. */
 static void build_persistent(const struct volume_context *context, struct runtime_volume *built)
 {
+    const json_t *external =
+        json_object_get(context->podspec->external_claims, context->volume->claim);
+    if (external != NULL) {
+        build_external(context->podspec, json_text(external), built);
+        return;
+    }
     if (podspec_remote(context->podspec, context->volume, &built->remote)) {
         built->kind = RUNTIME_VOLUME_REMOTE;
         return;
@@ -122,7 +144,7 @@ static void (*const volume_builders[MODEL_VOLUME_KINDS_COUNT])(const struct volu
     [MODEL_VOLUME_EMPTY_DIR] = build_empty_dir, [MODEL_VOLUME_HOST_PATH] = build_host_path,
     [MODEL_VOLUME_FILES] = build_files,         [MODEL_VOLUME_CLAIM] = build_persistent,
     [MODEL_VOLUME_REMOTE] = build_persistent,   [MODEL_VOLUME_IMAGE] = build_image,
-    [MODEL_VOLUME_SOURCE] = build_source,
+    [MODEL_VOLUME_SOURCE] = build_source,       [MODEL_VOLUME_CSI] = build_csi,
 };
 
 /* The directory of a static PersistentVolume is a host path, which is never seeded. */
@@ -142,9 +164,6 @@ int podspec_build_volumes(struct podspec *podspec, const struct podspec_place *p
     for (size_t i = 0; i < spec->volumes_count; i++) {
         const struct model_volume *volume = &spec->volumes[i];
         const struct volume_context context = {podspec, place, volume, podspec->volume_images[i]};
-        if (volume_builders[volume->kind] == NULL)
-            return error_set(error, ERROR_UNSUPPORTED, "volume %s: this agent cannot mount it",
-                             volume->name);
         if (volume->has_unknown_medium)
             return error_set(
                 error, ERROR_INVALID,

@@ -209,7 +209,8 @@ static bool visit_binding(void *context, const struct core_object *object)
     struct bound_pvc bound;
     if (memmem(object->body.data, object->body.size_bytes, scan->node, 16) == NULL)
         return true;
-    if (pvc_of_binding(agent, object, &bound) && bound.binding.node == agent->identity.id)
+    if (pvc_of_binding(agent, object, &bound) && bound.binding.node == agent->identity.id &&
+        !bound.binding.is_external)
         examine(agent, &bound);
     (void)snprintf(agent->snapshots->scan_last, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
     return ++scan->examined_count < SCAN_BATCH;

@@ -154,6 +154,11 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
     buf_auto_t path = BUF_INIT;
     json_t *text = NULL;
     model_binding_volume_name(binding->claim_uid, own);
+    if (binding->is_external) {
+        (void)error_set(error, ERROR_UNSUPPORTED,
+                        "a CSI driver manages the data of persistentvolume %s", binding->volume);
+        return NULL;
+    }
     if (pvc_check_owner(agent, claim_key, binding->claim_uid, binding->volume, error) < 0)
         return NULL;
     if (binding->promoting) {
@@ -249,9 +254,10 @@ static int start_creation(struct agent *agent, const char *claim_key,
 
 /* ---- A pod's PVCs */
 
-static int read_claim(struct agent *agent, const struct model_pod *spec, const char *name,
-                      json_t *claims, struct error *error)
+static int read_claim(struct agent *agent, struct podspec *podspec, const char *name,
+                      struct error *error)
 {
+    const struct model_pod *spec = &podspec->spec;
     struct model_key key;
     char claim_key[MODEL_KEY_TEXT_BYTES_MAX];
     struct bound_pvc bound;
@@ -262,6 +268,8 @@ static int read_claim(struct agent *agent, const struct model_pod *spec, const c
     if (!pvc_find(agent, claim_key, &bound) ||
         (binding->node != agent->identity.id && !binding->anywhere))
         return error_set(error, ERROR_CONFLICT, "the data of PVC \"%s\" is not on this node", name);
+    if (binding->is_external)
+        return json_object_set_new(podspec->external_claims, name, json_string(binding->volume));
     if (binding->moving_to != 0)
         return error_set(error, ERROR_CONFLICT, "the data of PVC \"%s\" is being moved to %s", name,
                          binding->moving_to_name);
@@ -275,16 +283,17 @@ static int read_claim(struct agent *agent, const struct model_pod *spec, const c
         return error_set(error, ERROR_UNAVAILABLE, VOLUME_MISSING, binding->volume);
     if (text == NULL && error->code == ERROR_NONE)
         (void)start_creation(agent, claim_key, binding, error);
-    return text != NULL ? json_object_set_new(claims, name, text) : -1;
+    return text != NULL ? json_object_set_new(podspec->claims, name, text) : -1;
 }
 
 int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
     podspec->claims = json_object();
+    podspec->external_claims = json_object();
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM &&
-            read_claim(agent, spec, spec->volumes[i].claim, podspec->claims, error) < 0)
+            read_claim(agent, podspec, spec->volumes[i].claim, error) < 0)
             return error_prefix(error, "volume %s", spec->volumes[i].name);
     if (json_object_size(podspec->claims) > 0)
         volume_spare_release(agent->options->data_dir);

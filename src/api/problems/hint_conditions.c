@@ -62,6 +62,8 @@ static const struct {
                         "voters. This warning lasts an hour."},
     {"NoMajority", fix_voters},
     {"VolumeMoveStuck", fix_voters},
+    {"VolumeNotUnmounted", "Check the log of the CSI driver's pod on {name}. The volume stays "
+                           "attached there until the driver has unmounted it."},
     {"DevicesUnavailable",
      "Follow the message. `journalctl -u shoal` on {name} lists every device that is unavailable."},
     {"DiskFull", fix_disk},

@@ -150,7 +150,7 @@ static void set_source(const struct managed_pod *pod, struct arena *arena, const
             volume->kind == RUNTIME_VOLUME_HOST_PATH || is_shared(&pod->spec, volume->name);
         bind->has_node_ids = volume->has_node_ids || volume_driver_of(volume)->has_node_ids;
         bind->allows_devices = volume->kind == RUNTIME_VOLUME_HOST_PATH && !volume->persistent &&
-                               !volume->is_generated &&
+                               !volume->is_generated && !volume->is_external &&
                                pod->runtime->groups.no_device_filter.code == ERROR_NONE;
         bind->allows_mount_points = volume->is_generated;
     }

@@ -138,7 +138,8 @@ static int prepare_host_path(const struct runtime_pod *pod, const struct runtime
                              const char *path, struct error *error)
 {
     (void)path;
-    return is_mounted(pod, volume->name) ? check_host_path(volume, error) : 0;
+    return is_mounted(pod, volume->name) && !volume->is_external ? check_host_path(volume, error)
+                                                                 : 0;
 }
 
 /* ---- Images */

@@ -168,6 +168,9 @@ struct runtime_volume {
     /* HOST_PATH only: the caller generates the files. Mount points can be created among them even
      * if the mount is read-only. */
     bool is_generated;
+    /* HOST_PATH only: a storage driver has mounted it. Any access may block, so only the pod's own
+     * processes touch it. */
+    bool is_external;
     enum runtime_host_path_kind host_path_kind;
     struct runtime_remote remote; /* REMOTE only. */
     /* IMAGE only: layer directories, as in `runtime_container`. */

@@ -1,0 +1,385 @@
+#include "csi_volumes.h"
+
+#include <string.h>
+
+#include "agent_internal.h"
+#include "api/api.h"
+#include "base/ascii.h"
+#include "base/base64.h"
+#include "base/bytes.h"
+#include "base/json_ensure.h"
+#include "base/json_foreach.h"
+#include "base/json_list.h"
+#include "base/memory_auto.h"
+#include "base/minmax.h"
+#include "csi/csi.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/kind.h"
+#include "podspec/objects.h"
+#include "podspec/pod_table.h"
+#include "runtime/active_pods.h"
+#include "service_account.h"
+#include "shoal/csi.h"
+#include "volumes/pvc.h"
+
+#define ATTRIBUTE(name)  "csi.storage.k8s.io/" name
+#define TOKENS_ATTRIBUTE ATTRIBUTE("serviceAccount.tokens")
+#define TOKEN_TTL_S      3600
+/* What a driver gets beyond the grace periods of the pods. A shutdown waits for 30 s. */
+#define UNMOUNT_MS_MAX 20000
+
+/* ---- Requests */
+
+static json_t *read_named(struct agent *agent, enum model_kind kind, const char *namespace_name,
+                          const char *name, struct error *error)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (model_key_set(&key, kind, namespace_name, name))
+        return configs_object(agent, model_key_format(&key, text), error);
+    (void)error_set(error, ERROR_NOT_FOUND, "%s \"%s\" not found", model_kind_info(kind)->singular,
+                    name);
+    return NULL;
+}
+
+/* Adds the data of the Secret that the member "`member`Ref" names, if there is one. */
+static int add_secret(struct agent *agent, json_t *request, const char *member, struct error *error)
+{
+    buf_auto_t name = BUF_INIT;
+    buf_printf(&name, "%sRef", member);
+    const json_t *reference = json_object_get(request, buf_text(&name));
+    if (reference == NULL)
+        return 0;
+    json_auto_t *secret = read_named(agent, MODEL_KIND_SECRET, field_text(reference, "namespace"),
+                                     field_text(reference, "name"), error);
+    if (secret == NULL)
+        return error_prefix(error, "%s", buf_text(&name));
+    (void)json_object_set(request, member, field_at(secret, "data"));
+    return 0;
+}
+
+/* Returns a new request without the members that describe a pod. */
+static json_t *describe_claim(const struct agent *agent, const char *claim_key, struct error *error)
+{
+    json_auto_t *volume = core_csi_volume(agent->core, claim_key, error);
+    if (volume == NULL)
+        return NULL;
+    json_t *request = json_pack(
+        "{s:s, s:s, s:O*, s:O*, s:O*, s:O*}", "claim", claim_key, "name",
+        field_text(volume, "name"), "accessModes", field_at(volume, "spec.accessModes"),
+        "mountOptions", field_at(volume, "spec.mountOptions"), "publishContext",
+        field_at(volume, "publishContext"), "expandToBytes", field_at(volume, "expandToBytes"));
+    (void)json_object_update(request, field_at(volume, "spec.csi"));
+    return request;
+}
+
+static json_t *describe_inline(const struct model_pod *spec, const struct model_volume *volume)
+{
+    json_t *request = json_loads(volume->csi, 0, NULL);
+    (void)json_object_set_new(request, "claim", json_string(""));
+    (void)json_object_set_new(request, "name", json_string(volume->name));
+    (void)json_object_set_new(field_at(request, "nodePublishSecretRef"), "namespace",
+                              json_string(spec->namespace_name));
+    return request;
+}
+
+/* A driver without a CSIDriver has only persistent volumes. */
+static int check_lifecycle(const json_t *request, const json_t *driver, struct error *error)
+{
+    const bool is_inline = field_text(request, "claim")[0] == '\0';
+    const char *mode = is_inline ? "Ephemeral" : "Persistent";
+    if (driver != NULL ? json_list_has(field_at(driver, "spec.volumeLifecycleModes"), mode)
+                       : !is_inline)
+        return 0;
+    return error_set(error, ERROR_DENIED,
+                     "CSIDriver %s must exist and have %s in its volumeLifecycleModes",
+                     field_text(request, "driver"), mode);
+}
+
+static int add_tokens(struct agent *agent, const struct podspec *podspec,
+                      const struct podspec_place *place, const json_t *driver, json_t *request,
+                      struct error *error)
+{
+    json_auto_t *tokens = json_object();
+    buf_auto_t encoded = BUF_INIT;
+    JSON_ARRAY_FOREACH (wanted, field_at(driver, "spec.tokenRequests")) {
+        const char *audience = field_text(wanted, "audience");
+        json_t *token = service_account_token(
+            agent, &podspec->spec, place, audience,
+            (uint64_t)field_number(wanted, "expirationSeconds", TOKEN_TTL_S), error);
+        if (token == NULL)
+            return -1;
+        (void)json_object_set_new(tokens, audience, token);
+    }
+    if (json_object_size(tokens) == 0)
+        return 0;
+    MEM_AUTO char *text = json_dumps(tokens, JSON_COMPACT);
+    const bool is_secret = field_true(driver, "spec.serviceAccountTokenInSecrets");
+    base64_encode(bytes_of_string(text), &encoded);
+    return json_object_set_new(
+        json_ensure(request, is_secret ? "nodePublishSecret" : "podAttributes", json_object),
+        TOKENS_ATTRIBUTE, json_string(is_secret ? buf_text(&encoded) : text));
+}
+
+/* Adds what depends on the pod, and what its driver asks for. */
+static int add_pod(struct agent *agent, const struct podspec *podspec,
+                   const struct podspec_place *place, const json_t *driver, json_t *request,
+                   struct error *error)
+{
+    const struct model_pod *spec = &podspec->spec;
+    (void)json_object_update_new(request,
+                                 json_pack("{s:s, s:s, s:s}", "podID", podspec->id, "podUID",
+                                           podspec->facts.pod_uid, "fsGroupPolicy",
+                                           field_text(driver, "spec.fsGroupPolicy")));
+    if (spec->fs_group != MODEL_ID_NONE)
+        (void)json_object_set_new(request, "fsGroup", json_integer(spec->fs_group));
+    if (field_true(driver, "spec.podInfoOnMount"))
+        (void)json_object_set_new(
+            request, "podAttributes",
+            json_pack("{s:s, s:s, s:s, s:s, s:s}", ATTRIBUTE("pod.name"), podspec->facts.pod_name,
+                      ATTRIBUTE("pod.namespace"), spec->namespace_name, ATTRIBUTE("pod.uid"),
+                      podspec->facts.pod_uid, ATTRIBUTE("serviceAccount.name"),
+                      spec->service_account, ATTRIBUTE("ephemeral"),
+                      field_text(request, "claim")[0] == '\0' ? "true" : "false"));
+    return check_lifecycle(request, driver, error) < 0 ||
+                   add_secret(agent, request, "nodeStageSecret", error) < 0 ||
+                   add_secret(agent, request, "nodePublishSecret", error) < 0
+               ? -1
+               : add_tokens(agent, podspec, place, driver, request, error);
+}
+
+/* Volumes of one pod that name the same PVC share a mount. */
+static bool is_only_read(const struct model_pod *spec, const char *claim)
+{
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM && !spec->volumes[i].read_only &&
+            strcmp(spec->volumes[i].claim, claim) == 0)
+            return false;
+    return true;
+}
+
+/* Returns NULL without an error if the volume is not a driver's. */
+static json_t *describe_volume(const struct agent *agent, const struct model_pod *spec,
+                               const struct model_volume *volume, struct error *error)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct bound_pvc bound;
+    if (volume->kind == MODEL_VOLUME_CSI)
+        return describe_inline(spec, volume);
+    if (volume->kind != MODEL_VOLUME_CLAIM ||
+        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name,
+                       volume->claim) ||
+        !pvc_find(agent, model_key_format(&key, text), &bound) || !bound.binding.is_external)
+        return NULL;
+    json_t *request = describe_claim(agent, text, error);
+    if (is_only_read(spec, volume->claim))
+        (void)json_object_set_new(request, "readOnly", json_true());
+    return request;
+}
+
+/* ---- Publishing */
+
+static int publish_volume(struct agent *agent, const struct podspec *podspec,
+                          const struct podspec_place *place, const struct model_volume *volume,
+                          bool is_repeated, struct error *error)
+{
+    struct error missing = ERROR_INIT;
+    json_auto_t *request = describe_volume(agent, &podspec->spec, volume, error);
+    if (request == NULL)
+        return error->code != ERROR_NONE ? -1 : 0;
+    json_auto_t *driver =
+        read_named(agent, MODEL_KIND_CSIDRIVER, "", field_text(request, "driver"), &missing);
+    if (driver == NULL && missing.code != ERROR_NOT_FOUND)
+        return error_set(error, missing.code, "%s", missing.message);
+    if (is_repeated && !field_true(driver, "spec.requiresRepublish"))
+        return 0;
+    if (add_pod(agent, podspec, place, driver, request, error) < 0)
+        return -1;
+    if (!is_repeated)
+        return csi_publish(agent->csi, request, error);
+    csi_republish(agent->csi, request);
+    return 0;
+}
+
+/* Handles all volumes at once, and reports the first that is not ready. */
+static int publish_all(struct agent *agent, struct podspec *podspec,
+                       const struct podspec_place *place, bool is_repeated, struct error *error)
+{
+    int result = 0;
+    podspec_set_facts(podspec, place);
+    for (size_t i = 0; i < podspec->spec.volumes_count; i++) {
+        const struct model_volume *volume = &podspec->spec.volumes[i];
+        struct error failure = ERROR_INIT;
+        if (publish_volume(agent, podspec, place, volume, is_repeated, &failure) < 0 && result == 0)
+            result = error_set(error, failure.code, "volume %s: %s", volume->name, failure.message);
+    }
+    return result;
+}
+
+int csi_volumes_publish(struct agent *agent, struct podspec *podspec,
+                        const struct podspec_place *place, struct error *error)
+{
+    if (publish_all(agent, podspec, place, false, error) == 0)
+        return 0;
+    const struct agent_pod *pod = agent_pod_find(agent, place->uid);
+    if (error->code != ERROR_UNAVAILABLE &&
+        strncmp(pod->message, error->message, sizeof(pod->message) - 1) != 0)
+        api_object_event(agent->api,
+                         &(struct api_object_event){.kind = &model_kind_pod,
+                                                    .namespace_name = podspec->spec.namespace_name,
+                                                    .name = podspec->facts.pod_name,
+                                                    .uid = podspec->facts.pod_uid,
+                                                    .container = "",
+                                                    .warning = true,
+                                                    .reason = "FailedMount",
+                                                    .message = error->message});
+    return -1;
+}
+
+static bool has_external_volume(const struct runtime_pod *pod)
+{
+    for (size_t i = 0; i < pod->volumes_count; i++)
+        if (pod->volumes[i].is_external)
+            return true;
+    return false;
+}
+
+static bool republish_pod(void *context, const struct runtime_pod *running)
+{
+    struct agent *agent = context;
+    struct error error = ERROR_INIT;
+    buf_auto_t key = BUF_INIT;
+    uint8_t uid[16];
+    struct podspec *podspec =
+        has_external_volume(running) ? pod_object_describe(agent, running) : NULL;
+    if (podspec == NULL)
+        return true;
+    pod_id_parse(running->id, uid);
+    buf_printf(&key, "%s/%s", running->namespace_name, running->name);
+    const struct podspec_place place = {
+        .uid = uid, .key = buf_text(&key), .node_name = agent->name, .host_ip = ""};
+    if (publish_all(agent, podspec, &place, true, &error) < 0)
+        agent_warn("pod %s: cannot publish again: %s", buf_text(&key), error.message);
+    podspec_free(podspec);
+    return true;
+}
+
+static bool find_republisher(void *context, const struct core_object *object)
+{
+    bool *found = context;
+    json_auto_t *driver = model_stored_parse(object->body.data, object->body.size_bytes);
+    *found = field_true(driver, "spec.requiresRepublish");
+    return !*found;
+}
+
+void csi_volumes_republish(struct agent *agent)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    bool found = false;
+    core_each_object(agent->core, model_key_prefix(&model_kind_csidriver, NULL, prefix),
+                     find_republisher, &found);
+    if (found)
+        runtime_each_active_pod(agent->runtime, republish_pod, agent);
+}
+
+int csi_volumes_expand(struct agent *agent, const char *claim_key, struct error *error)
+{
+    json_auto_t *request = describe_claim(agent, claim_key, &ERROR_INIT);
+    const int64_t size_bytes = field_number(request, "expandToBytes", 0);
+    if (size_bytes <= 0)
+        return 0;
+    if (add_secret(agent, request, "nodeExpandSecret", error) < 0)
+        return -1;
+    csi_expand(agent->csi, request, (uint64_t)size_bytes);
+    return 0;
+}
+
+/* ---- Unmounting */
+
+static bool list_active(void *context, const struct runtime_pod *pod)
+{
+    return json_object_set_new(context, pod->id, json_true()) == 0;
+}
+
+void csi_volumes_release(struct agent *agent)
+{
+    if (agent->csi == NULL || !csi_has_volumes(agent->csi))
+        return;
+    json_auto_t *ids = json_object();
+    runtime_each_active_pod(agent->runtime, list_active, ids);
+    for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;) {
+        char id[RUNTIME_POD_ID_CHARS + 1];
+        pod_id_format(pod->uid, id);
+        if (pod->state == AGENT_POD_WAITING || pod->state == AGENT_POD_RESTARTING)
+            (void)json_object_set_new(ids, id, json_true());
+    }
+    csi_retain(agent->csi, ids);
+}
+
+struct driver_search {
+    const char *pod_id;
+    bool found;
+};
+
+/* A driver passes its mounts to the host, and has at least one of the kubelet's directories. */
+static bool find_driver_pod(void *context, const struct runtime_pod *pod)
+{
+    struct driver_search *search = context;
+    bool has_directory = false, propagates = false;
+    if (strcmp(pod->id, search->pod_id) != 0)
+        return true;
+    for (size_t i = 0; i < pod->volumes_count; i++)
+        has_directory |= pod->volumes[i].host_path != NULL && !pod->volumes[i].is_external &&
+                         string_has_prefix(pod->volumes[i].host_path, CSI_KUBELET_DIR);
+    for (size_t i = 0; i < pod->containers_count; i++)
+        for (size_t k = 0; k < pod->containers[i].mounts_count; k++)
+            propagates |= pod->containers[i].mounts[k].propagation == RUNTIME_PROPAGATION_NODE;
+    search->found = has_directory && propagates;
+    return false;
+}
+
+bool csi_volumes_may_need(struct agent *agent, const char *pod_id)
+{
+    struct driver_search search = {.pod_id = pod_id};
+    if (agent->csi != NULL && csi_has_volumes(agent->csi))
+        runtime_each_active_pod(agent->runtime, find_driver_pod, &search);
+    return search.found;
+}
+
+struct unmount_estimate {
+    struct agent *agent;
+    uint64_t time_ms;
+};
+
+static bool estimate_pod(void *context, const struct runtime_pod *running)
+{
+    struct unmount_estimate *estimate = context;
+    uint8_t uid[16];
+    pod_id_parse(running->id, uid);
+    const struct agent_pod *pod = agent_pod_find(estimate->agent, uid);
+    const struct wire_assignment *assignment = core_assignment_of_pod(estimate->agent->core, uid);
+    /* A pod drains its connections before the agent is told to stop it. */
+    if (has_external_volume(running) &&
+        ((pod != NULL && pod->state == AGENT_POD_STOPPING) ||
+         (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)))
+        estimate->time_ms =
+            max_u64(estimate->time_ms, running->grace_ms + (uint64_t)UNMOUNT_MS_MAX);
+    return true;
+}
+
+static void estimate_volume(void *context, const struct csi_volume_state *volume)
+{
+    struct unmount_estimate *estimate = context;
+    if (!volume->is_needed)
+        estimate->time_ms = max_u64(estimate->time_ms, UNMOUNT_MS_MAX);
+}
+
+uint64_t csi_volumes_unmount_ms(struct agent *agent)
+{
+    struct unmount_estimate estimate = {.agent = agent};
+    runtime_each_active_pod(agent->runtime, estimate_pod, &estimate);
+    csi_each_volume(agent->csi, estimate_volume, &estimate);
+    return estimate.time_ms;
+}
