@@ -146,11 +146,19 @@ bool delete_submit(struct write *write, const struct delete_options *options)
 static bool returns_object(const struct model_kind_info *kind)
 {
     static const bool kinds[MODEL_KINDS_COUNT] = {
-        [MODEL_KIND_NAMESPACE] = true,        [MODEL_KIND_PERSISTENTVOLUMECLAIM] = true,
-        [MODEL_KIND_PERSISTENTVOLUME] = true, [MODEL_KIND_POD] = true,
-        [MODEL_KIND_PODTEMPLATE] = true,      [MODEL_KIND_RESOURCEQUOTA] = true,
-        [MODEL_KIND_SERVICEACCOUNT] = true,   [MODEL_KIND_SERVICE] = true,
+        [MODEL_KIND_NAMESPACE] = true,
+        [MODEL_KIND_PERSISTENTVOLUMECLAIM] = true,
+        [MODEL_KIND_PERSISTENTVOLUME] = true,
+        [MODEL_KIND_POD] = true,
+        [MODEL_KIND_PODTEMPLATE] = true,
+        [MODEL_KIND_RESOURCEQUOTA] = true,
+        [MODEL_KIND_SERVICEACCOUNT] = true,
+        [MODEL_KIND_SERVICE] = true,
         [MODEL_KIND_STORAGECLASS] = true,
+        [MODEL_KIND_CSIDRIVER] = true,
+        [MODEL_KIND_CSINODE] = true,
+        [MODEL_KIND_VOLUMEATTACHMENT] = true,
+        [MODEL_KIND_VOLUMEATTRIBUTESCLASS] = true,
     };
     return kinds[kind->kind];
 }

@@ -6,6 +6,7 @@
 #include "base/memory_auto.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/object/volume_attachment.h"
 #include "restore_order.h"
 #include "restore_owners.h"
 
@@ -231,6 +232,20 @@ static void keep_for_claim(const struct backup_object *object, json_t *json, con
         (void)json_object_set(field_at(json, "spec"), "claimRef", object->claim_ref);
 }
 
+/* Lets the restored PVC bind to the volume of a CSI driver. With the UID of a deleted PVC, the
+ * volume would be released instead, and the driver might delete its data. */
+static void unbind_external(json_t *json, const json_t *current)
+{
+    if (!model_volume_is_external(json))
+        return;
+    (void)json_object_del(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_RELEASED);
+    (void)json_object_del(field_at(json, "spec.claimRef"), "uid");
+    (void)json_object_del(field_at(json, "spec.claimRef"), "resourceVersion");
+    if (strcmp(field_text(current, "status.phase"), "Bound") == 0)
+        (void)json_object_set(field_at(json, "spec"), "claimRef",
+                              field_at(current, "spec.claimRef"));
+}
+
 static int restore_one(const struct restore *restore, struct backup_object *object,
                        struct error *error)
 {
@@ -255,6 +270,7 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
     const char *reason = current != NULL && object->is_implied ? NULL : why_omit(object);
     int result = reason != NULL ? 0 : restore_prepare(restore, object, &json, error);
     keep_for_claim(object, json, current);
+    unbind_external(json, current);
     if (reason != NULL)
         print(restore, object, "omitted", reason);
     else if (result == 0)

@@ -254,6 +254,11 @@ static void queue_submission(void *context, const struct control_request *reques
     struct submission submission = {.request = *request};
     buf_append(&submission.data, request->key, key_bytes);
     buf_append_bytes(&submission.data, request->body);
+    if (request->companion_key != NULL) {
+        buf_append(&submission.data, request->companion_key, strlen(request->companion_key) + 1);
+        submission.request.companion_key =
+            (const char *)submission.data.data + key_bytes + request->body.size_bytes;
+    }
     submission.request.key = (const char *)submission.data.data;
     submission.request.body.data = submission.data.data + key_bytes;
     MEM_GROW(submissions->items, submissions->count, submissions->capacity);

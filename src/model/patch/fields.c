@@ -26,6 +26,7 @@ static const char *const atomic_types[] = {
     "RoleRef",
     "ScopeSelector",
     "SecretKeySelector",
+    "SecretReference",
     "ServiceBackendPort",
     "TypedLocalObjectReference",
     "Variable",

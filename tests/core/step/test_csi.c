@@ -208,7 +208,7 @@ START_TEST(a_provisioner_can_reject_the_selected_node)
     cluster_run(&c, 500);
     run_pod("a", "");
     (void)snprintf(first, sizeof(first), "%s", SELECTED());
-    put_claim("a", "'annotations':{'" MODEL_ANNOTATION_PROVISIONER "':'a.example'},");
+    put_claim("a", "'annotations':{'" MODEL_ANNOTATION_PROVISIONER_BETA "':'a.example'},");
     cluster_run(&c, 5000);
     ck_assert_str_ne(SELECTED(), "");
     ck_assert_str_ne(SELECTED(), first);
@@ -284,6 +284,41 @@ START_TEST(only_the_deletion_of_its_claim_releases_a_volume)
 }
 END_TEST
 
+START_TEST(a_claim_gets_no_local_disk_while_its_class_is_gone)
+{
+    cluster_run(&c, 2000);
+    delete_object("storageclasses.storage.k8s.io//a");
+    run_pod("a", "");
+    ck_assert_uint_eq(pods_on(0) + pods_on(1) + pods_on(2), 0);
+}
+END_TEST
+
+/* Drivers name a volume after the UID, so two clusters must not choose the same. */
+START_TEST(the_claim_of_a_statefulset_has_a_uid_of_its_own)
+{
+    uint8_t uids[2][16];
+    for (size_t i = 0; i < 2; i++) {
+        struct core_object object;
+        teardown();
+        setup();
+        if (i == 1)
+            put_claim("other", ""); /* The simulated clusters otherwise draw the same numbers. */
+        put("statefulsets.apps/default/s",
+            "{'apiVersion':'apps/v1','kind':'StatefulSet','metadata':{'name':'s','namespace':"
+            "'default'},'spec':{'selector':{'matchLabels':{'a':'s'}},'template':{'metadata':{'"
+            "labels'"
+            ":{'a':'s'}},'spec':{'containers':[{'image':'w','name':'main'}]}},'"
+            "volumeClaimTemplates':"
+            "[{'metadata':{'name':'v'},'spec':{'accessModes':['ReadWriteOnce'],'storageClassName':"
+            "'a','resources':{'requests':{'storage':'1Gi'}}}}]}}");
+        cluster_run(&c, 3000);
+        ck_assert(core_object(c.peers[1].core, CLAIMS "/v-s-0", &object));
+        memcpy(uids[i], object.uid, sizeof(object.uid));
+    }
+    ck_assert_mem_ne(uids[0], uids[1], 16);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("step/csi");
@@ -297,6 +332,8 @@ int main(void)
     tcase_add_test(tcase, a_volume_stays_with_its_node_until_it_is_unmounted);
     tcase_add_test(tcase, a_leaving_node_stops_its_pod_before_the_replacement_is_ready);
     tcase_add_test(tcase, only_the_deletion_of_its_claim_releases_a_volume);
+    tcase_add_test(tcase, a_claim_gets_no_local_disk_while_its_class_is_gone);
+    tcase_add_test(tcase, the_claim_of_a_statefulset_has_a_uid_of_its_own);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "controllers/storage_classes.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/reservation.h"
 #include "model/object/storage_class.h"
-#include "model/object/volume.h"
+#include "model/object/volume_attachment.h"
 #include "placement/eligibility.h"
 
 struct search {
@@ -21,6 +22,7 @@ struct search {
     const char *best_key; /* Points into the store. */
     bool best_names_pvc;
     bool is_external;   /* The class belongs to a CSI driver. */
+    bool lacks_class;   /* That class has not reached this node, or was deleted. */
     bool class_has_pvs; /* The class has user-defined PersistentVolumes. */
     const char *volume; /* The volume whose binding `note_holder` searches for. */
     bool is_held;
@@ -143,7 +145,7 @@ static bool note_pv(void *context, const struct store_object *object)
                                : search->best_key == NULL || pv.size_bytes < search->best_bytes;
     const bool is_own = pv.is_external && strcmp(pv.claim_uid, search->uid) == 0;
     if ((same_class || is_handed_on(search, &pv)) && is_better &&
-        (is_own || search->pvc.source[0] == '\0') &&
+        (is_own || search->pvc.source[0] == '\0' || search->pvc.volume[0] != '\0') &&
         model_pv_fits(&pv, &search->pvc, &search->key, search->uid) &&
         (is_own || is_somewhere(search->view, &pv)) && !is_held(search, pv.name)) {
         search->best_bytes = pv.size_bytes;
@@ -167,7 +169,7 @@ static void choose_free(struct search *search, struct pv_choice *choice)
         choice->object = store_object(search->view->store, search->best_key);
         choice->is_named = search->best_names_pvc || claim->volume[0] != '\0';
     } else if (search->is_external && claim->volume[0] == '\0') {
-        choice->kind = PV_EXTERNAL;
+        choice->kind = search->lacks_class ? PV_NONE : PV_EXTERNAL;
     } else if (!search->class_has_pvs && !claim->class_is_empty && !claim->selects &&
                claim->volume[0] == '\0') {
         choice->kind = PV_NEW;
@@ -186,8 +188,12 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
     const struct store_object *class = control_class_of(view->store, pvc);
     const bool reserves_external =
         reservation != NULL && model_binding_is_external(reservation->body);
-    search.is_external =
-        reserves_external || (class != NULL && model_class_decode(class->body).is_external);
+    char driver[MODEL_DRIVER_CHARS_MAX + 1];
+    (void)slice_text(slice_annotation(pvc->body, MODEL_ANNOTATION_PROVISIONER), driver,
+                     sizeof(driver));
+    search.lacks_class = class == NULL && model_provisioner_is_external(driver);
+    search.is_external = reserves_external || search.lacks_class ||
+                         (class != NULL && model_class_decode(class->body).is_external);
     (void)model_uid_format(pvc->uid, search.uid);
     model_binding_volume_name(pvc->uid, search.own_volume);
     ret_choice->size_bytes = search.pvc.size_bytes;

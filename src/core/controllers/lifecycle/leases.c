@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "control_internal.h"
 #include "lifecycle/lease_stops.h"
 #include "volumes/replication.h"
@@ -324,7 +325,8 @@ static boot_ms_t kill_time(boot_ms_t until_boot_ms)
 
 void lease_limit_pod(const struct reconcile_context *ctx, struct control_pod *pod)
 {
-    boot_ms_t until_boot_ms = fencing_until(ctx->control, pod);
+    boot_ms_t until_boot_ms =
+        min_u64(fencing_until(ctx->control, pod), attachments_until(ctx->control, pod));
     if (pod->lease != NULL &&
         (pod->lease->is_assumed || (pod->run_lease != NULL && pod->run_lease->is_assumed)))
         return;

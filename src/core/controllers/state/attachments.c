@@ -6,6 +6,7 @@
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
 
 void attachments_init(struct attachments *attachments)
 {
@@ -67,6 +68,7 @@ struct attachment *attachment_ensure(struct control *control, const struct contr
                       field_text(volume, "spec.claimRef.namespace"),
                       field_text(volume, "spec.claimRef.name")))
         (void)model_key_format(&key, attachment->claim_key);
+    (void)model_uid_parse(field_text(volume, "spec.claimRef.uid"), attachment->claim_uid);
     return attachment;
 }
 

@@ -48,7 +48,9 @@ struct attachment {
     char id[MODEL_VOLUME_ID_BYTES];
     char volume[MODEL_NAME_CHARS_MAX + 1];    /* A PersistentVolume with that ID. */
     char claim_key[MODEL_KEY_TEXT_BYTES_MAX]; /* Its PVC, or "". */
+    uint8_t claim_uid[16];
     bool is_exclusive;
+    bool is_stale;   /* Another node may have used the volume since it was mounted here. */
     bool is_mounted; /* As the agent last reported, along with `expanded_bytes`. */
     uint64_t expanded_bytes;
     boot_ms_t tracked_boot_ms, due_boot_ms;

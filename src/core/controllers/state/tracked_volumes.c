@@ -184,7 +184,7 @@ boot_ms_t tracked_until(const struct tracked_volume *volume)
 
 boot_ms_t fencing_until(const struct control *control, const struct control_pod *pod)
 {
-    boot_ms_t until_boot_ms = attachments_until(control, pod);
+    boot_ms_t until_boot_ms = BOOT_MS_NEVER;
     if (pod->knows_claims && pod->claim_keys.size_bytes == 0)
         return until_boot_ms;
     for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;

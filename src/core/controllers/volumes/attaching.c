@@ -296,6 +296,20 @@ static bool clean_up(const struct attaching *work)
     return false;
 }
 
+/* Releases the lease of a volume whose PersistentVolume is gone, so that its register is deleted.
+ * Returns true if nothing is left to do. */
+static bool release_deleted(const struct attaching *work)
+{
+    const struct attachment_lease *lease = &work->attachment->lease;
+    const struct store_object *recorded =
+        store_object_by_uid(work->ctx->view->store, lease->record.uid);
+    if (!attachment_lease_is_held(work->ctx, work->attachment) ||
+        (lease->record.node != 0 && recorded != NULL))
+        return true;
+    attachment_lease_write(work->ctx, work->attachment, &(struct attachment_record){.holder = 0});
+    return false;
+}
+
 static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
 {
     const struct attachment_lease *lease = &work->attachment->lease;
@@ -304,6 +318,8 @@ static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
         return clean_up(work);
     if (attachment_lease_is_held(work->ctx, work->attachment))
         return attach_exclusively(work);
+    if (work->attachment->is_stale)
+        return hold_back(work, "the volume is still mounted from before this node lost its lease");
     if (lease->lacks_majority)
         return hold_back(work, "the volume may be in use on another node: no majority of the "
                                "voters is reachable (see shoal lease list)");
@@ -329,8 +345,9 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
     model_volume_id(volume, id);
     attachment->obstacle[0] = '\0';
     if (strcmp(id, attachment->id) != 0 || name.size_bytes == 0)
-        return !has_pods ||
-               hold_back(&work, "persistentvolume \"%.100s\" not found", attachment->volume);
+        return has_pods
+                   ? hold_back(&work, "persistentvolume \"%.100s\" not found", attachment->volume)
+                   : release_deleted(&work);
     work.needs_attacher = driver_requires_attachment(ctx->view->store, work.driver);
     (void)snprintf(work.node_name, sizeof(work.node_name), "%.*s", (int)name.size_bytes,
                    (const char *)name.data);

@@ -26,16 +26,14 @@ static const char *attachment_register(const struct attachment *attachment,
 
 /* A released value names the PVC instead, so that the register is deleted with it
  * (model/object/binding_register.h). */
-static json_t *encode_record(const struct reconcile_context *ctx,
-                             const struct attachment *attachment,
+static json_t *encode_record(const struct attachment *attachment,
                              const struct attachment_record *record)
 {
     char holder[17], node[17], uid[MODEL_UID_TEXT_BYTES];
     struct model_key key;
-    const struct store_object *pvc = store_object(ctx->view->store, attachment->claim_key);
-    if (record->holder == 0 && pvc != NULL && model_key_parse(pvc->key, &key))
+    if (record->holder == 0 && model_key_parse(attachment->claim_key, &key))
         return json_pack("{s:s, s:s, s:s}", "namespace", key.namespace_name, "name", key.name,
-                         "uid", model_uid_format(pvc->uid, uid));
+                         "uid", model_uid_format(attachment->claim_uid, uid));
     (void)snprintf(holder, sizeof(holder), "%016" PRIx64, record->holder);
     (void)snprintf(node, sizeof(node), "%016" PRIx64, record->node);
     return json_pack("{s:s, s:s, s:s, s:s}", "holder", holder, "node", node, "nodeName",
@@ -60,7 +58,7 @@ static void send_record(const struct reconcile_context *ctx, struct attachment *
     struct attachment_lease *lease = &attachment->lease;
     char name[MODEL_BINDING_REGISTER_BYTES];
     size_t size_bytes = 0;
-    json_auto_t *json = encode_record(ctx, attachment, record);
+    json_auto_t *json = encode_record(attachment, record);
     MEM_AUTO char *text = model_dump_generated(json, &size_bytes);
     write.number = lease->request = ++ctx->control->queries_sent_count;
     write.name = attachment_register(attachment, name);
@@ -116,6 +114,8 @@ bool attachment_lease_take_response(struct control *control,
     lease->sequence = response->sequence;
     lease->age_ms = response->age_ms;
     if (lease->record.holder != control->config.node) {
+        const bool has_lapsed = lease->until_boot_ms != 0 && lease->until_boot_ms <= now_boot_ms;
+        attachment->is_stale |= attachment->is_mounted && (lease->record.holder != 0 || has_lapsed);
         stop_extending(lease);
         if (lease->record.holder != 0 && lease->until_boot_ms > now_boot_ms)
             lease->until_boot_ms = now_boot_ms;

@@ -71,8 +71,9 @@ static bool reconcile_attachment(const struct reconcile_context *ctx, struct att
     attachment->due_boot_ms = now_boot_ms - now_boot_ms % VOLUME_TICK_MS + VOLUME_TICK_MS;
     if (!was_held) /* The next holder may replace a recorded UID. */
         memset(attachment->new_uid, 0, sizeof(attachment->new_uid));
+    attachment->is_stale = attachment->is_stale && attachment->is_mounted;
     if (attachment->is_exclusive && is_needed)
-        attachment_lease_keep(ctx, attachment, has_pods);
+        attachment_lease_keep(ctx, attachment, has_pods && !attachment->is_stale);
     const bool is_settled =
         (is_needed && !has_pods) || attaching_advance(ctx, attachment, has_pods);
     attachment->is_ready = is_settled && has_pods;

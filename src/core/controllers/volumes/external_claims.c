@@ -9,6 +9,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
+#include "model/object/storage_class.h"
 
 /* ---- Provisioning */
 
@@ -16,13 +17,18 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
                                struct control_pod *pod)
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    const struct store_object *class = control_class_of(ctx->view->store, pvc);
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
-    if (self == NULL || !driver_of(control_class_of(ctx->view->store, pvc), driver))
+    if (self == NULL || !driver_of(class, driver))
         return true;
     json_auto_t *json = model_body_parse(pvc->body);
     const json_t *annotations = field_at(json, "metadata.annotations");
-    const bool is_requested =
-        strcmp(json_text(json_object_get(annotations, MODEL_ANNOTATION_PROVISIONER)), driver) == 0;
+    /* A PVC that waits for a pod gets only the first annotation, which keeps it from getting a
+     * local disk if its class is deleted. The second one shows that a node has been selected. */
+    const char *name = pod == NULL && !model_class_decode(class->body).is_immediate
+                           ? MODEL_ANNOTATION_PROVISIONER
+                           : MODEL_ANNOTATION_PROVISIONER_BETA;
+    const bool is_requested = strcmp(json_text(json_object_get(annotations, name)), driver) == 0;
     const bool selects = pod != NULL && siblings_selected_node(ctx->view, pvc) == NULL;
     if (is_requested && !selects)
         return true;
@@ -38,7 +44,7 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
             json_stringn((const char *)self->record->name.data, self->record->name.size_bytes));
     }
     model_annotate(json, MODEL_ANNOTATION_PROVISIONER, json_string(driver));
-    model_annotate(json, MODEL_ANNOTATION_PROVISIONER_BETA, json_string(driver));
+    model_annotate(json, name, json_string(driver));
     object_submit_if_current(ctx, pvc, json);
     return true;
 }

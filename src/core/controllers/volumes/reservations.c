@@ -43,7 +43,7 @@ static boot_ms_t reserve_volume(const struct object_view *view, const struct obj
     pv_choose(view->cluster, pvc, &choice);
     object_writer_charge(writer, choice.read_bytes);
     const struct store_object *class = control_class_of(view->store, pvc);
-    if (choice.kind == PV_EXTERNAL && model_class_decode(class->body).is_immediate) {
+    if (choice.kind == PV_EXTERNAL) {
         (void)external_claims_provision(ctx, pvc, NULL);
         return view->now.boot_ms + MATCH_AGAIN_MS;
     }

@@ -6,6 +6,9 @@
 #include "model/encoding/json_field.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "model/object/status_register.h"
+#include "model/object/storage_class.h"
+#include "model/object/volume_policy.h"
 #include "model/validation/canonical.h"
 #include "state/owner_index.h"
 #include "writes/writer.h"
@@ -138,6 +141,16 @@ void object_write(const struct object_writer *writer, json_t *document, bool nev
         put(writer, key, (struct bytes){(const uint8_t *)body, size_bytes}, never_again);
 }
 
+/* A CSI driver names the volume after the PVC's UID, in storage that other clusters may share. That
+ * UID must not follow from names alone. */
+static bool is_external_claim(const struct store *store, struct bytes body)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *class =
+        model_claim_class_key(body, key) ? store_object(store, key) : NULL;
+    return class != NULL && model_class_decode(class->body).is_external;
+}
+
 void object_write_once(const struct object_writer *writer, json_t *document)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -158,8 +171,10 @@ void object_write_once(const struct object_writer *writer, json_t *document)
         /* If the name-derived UID is taken, derive one from the writer's UID too. A tenant can
          * craft a colliding name, but cannot choose that UID. */
         object_derive_uid(nobody.uid, key, store_last_deletion(store, key), uid);
-        put(store_object_by_uid(store, uid) == NULL ? &nobody : writer, key,
-            (struct bytes){(const uint8_t *)body, size_bytes}, false);
+        const struct bytes bytes = {(const uint8_t *)body, size_bytes};
+        const bool is_by_name =
+            store_object_by_uid(store, uid) == NULL && !is_external_claim(store, bytes);
+        put(is_by_name ? &nobody : writer, key, bytes, false);
     }
 }
 
@@ -179,7 +194,13 @@ void object_create_owned(const struct reconcile_context *ctx, const struct store
 void object_submit_if_current(const struct reconcile_context *ctx,
                               const struct store_object *object, const json_t *document)
 {
+    char subject_key[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
+    /* A status has the coordinator of its object. */
+    const struct store_object *subject =
+        model_status_is_key(object->key) && model_status_subject(object->body, subject_key)
+            ? store_object(ctx->view->store, subject_key)
+            : NULL;
     if (ctx->view->lacks_majority || ctx->view->is_minority)
         return;
     MEM_AUTO char *body = document != NULL ? model_dump_generated(document, &size_bytes) : NULL;
@@ -189,7 +210,9 @@ void object_submit_if_current(const struct reconcile_context *ctx,
                                   .key = object->key,
                                   .body = {(const uint8_t *)body, size_bytes},
                                   .is_coordinated = true,
-                                  .base_hlc = object->version.hlc});
+                                  .base_hlc = object->version.hlc,
+                                  .companion_key = subject != NULL ? subject->key : NULL,
+                                  .companion_hlc = subject != NULL ? subject->version.hlc : 0});
 }
 
 void progress_write(const struct reconcile_context *ctx, const struct control_workload *workload,

@@ -43,6 +43,7 @@ static const struct model_schema_field model_fields[] = {
      MODEL_ONE_OF(lifecycle_modes),
      .shape = MODEL_SHAPE_LIST,
      .items_max = 2,
+     .merge_key = "",
      .if_invalid = MODEL_CAUSES(MODEL_AT("volumeLifecycleModes", NOT_SUPPORTED, NULL))},
     DRIVER_FLAG("storageCapacity", "false"),
     {.name = "fsGroupPolicy",
@@ -109,7 +110,6 @@ const struct model_kind_info model_kind_csidriver = {
     .apply_priority = 1, /* Apply a CSIDriver before the pods that use its volumes. */
     .affects_placement = true,
     .check_update = check_update,
-    .allows_plain_finalizers = true,
     .schema = &schema,
     MODEL_LIST(columns),
 };

@@ -62,7 +62,6 @@ const struct model_kind_info model_kind_csinode = {
     .singular = "csinode",
     .writable = true,
     .affects_placement = true,
-    .allows_plain_finalizers = true,
     .schema = &schema,
     MODEL_LIST(columns),
 };

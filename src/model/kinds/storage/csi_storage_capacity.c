@@ -23,16 +23,8 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     model_check_fixed(checker, before, after, "storageClassName", MODEL_REASON_INVALID, why);
 }
 
-static void fill_capacity(const json_t *object, struct model_cell *cell)
-{
-    buf_append_text(&cell->text, field_text(object, "capacity"));
-    if (cell->text.size_bytes == 0)
-        model_cell_unset(object, cell);
-}
-
 static const struct model_column columns[] = {
-    {"StorageClassName", "string", false, NULL, "storageClassName"},
-    {"Capacity", "string", false, fill_capacity, NULL},
+    {"Created At", "date", false, NULL, "metadata.creationTimestamp"},
 };
 
 const struct model_kind_info model_kind_csistoragecapacity = {
@@ -45,7 +37,6 @@ const struct model_kind_info model_kind_csistoragecapacity = {
     .writable = true,
     .affects_placement = true,
     .check_update = check_update,
-    .allows_plain_finalizers = true,
     .schema = &schema,
     MODEL_LIST(columns),
 };

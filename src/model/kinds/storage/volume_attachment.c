@@ -5,7 +5,8 @@ static const struct model_schema_field source[] = {
     {.name = "persistentVolumeName",
      .type = MODEL_TYPE_STRING,
      .format = MODEL_FORMAT_SUBDOMAIN,
-     .required = true},
+     .required = true,
+     .if_missing = MODEL_CAUSES(MODEL_AT("", REQUIRED, NULL))},
     {.name = "inlineVolumeSpec",
      .support = MODEL_REJECTED,
      .reason = "in-tree volumes are not migrated to CSI; name a PersistentVolume"},
@@ -14,7 +15,11 @@ static const struct model_schema_object schema_source = {"VolumeAttachmentSource
                                                          MODEL_COUNT(source), NULL};
 
 static const struct model_schema_field model_fields[] = {
-    MODEL_FIELD_DRIVER("attacher"),
+    {.name = "attacher",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_SUBDOMAIN,
+     .required = true,
+     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID), MODEL_AS(REQUIRED))},
     {.name = "source",
      MODEL_OBJECT(schema_source),
      .required = true,
@@ -58,7 +63,6 @@ const struct model_kind_info model_kind_volumeattachment = {
     .singular = "volumeattachment",
     .writable = true,
     .check_update = check_update,
-    .allows_plain_finalizers = true,
     .schema = &schema,
     MODEL_LIST(columns),
 };

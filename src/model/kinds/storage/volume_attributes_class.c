@@ -31,7 +31,6 @@ const struct model_kind_info model_kind_volumeattributesclass = {
     .short_name = "vac",
     .writable = true,
     .check_update = check_update,
-    .allows_plain_finalizers = true,
     .schema = &schema,
     MODEL_LIST(columns),
 };

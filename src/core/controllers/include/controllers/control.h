@@ -121,8 +121,7 @@ struct control_request {
      * `base_hlc`, where 0 means that there is no object. */
     bool is_coordinated;
     uint64_t base_hlc;
-    /* For a status, the key and the version of its object, as in `struct core_request`. The key
-     * must stay valid until the reply. */
+    /* For a status, the key and the version of its object, as in `struct core_request`. */
     const char *companion_key;
     uint64_t companion_hlc;
     uint32_t spread_ms;
