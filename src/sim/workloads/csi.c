@@ -101,12 +101,28 @@ static void create_workloads(struct csi *csi)
 
 /* ---- Expectations */
 
+static void give_up_on_csi(struct csi *csi, const char *failure)
+{
+    char reason[SIM_REASON_BYTES] = "";
+    for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
+        const struct csi_volume *volume = &csi->volumes[i];
+        char why[SIM_REASON_BYTES] = "";
+        if (csi->sim->nodes[csi->leader].core != NULL)
+            (void)workload_settled(csi->sim->nodes[csi->leader].core, volume->workload_key, why);
+        sim_trace(csi->sim, "%s: attached to nodes %llx, Ready on %llx; %s", volume->claim,
+                  (unsigned long long)volume->attached,
+                  (unsigned long long)csi_nodes_with_pods(csi, volume, true), why);
+    }
+    (void)check_quiet(csi->sim, reason);
+    sim_break(csi->sim, "invariant 234: %s. %s", failure, reason);
+}
+
 static bool await_csi(struct csi *csi, bool (*holds)(struct csi *csi), const char *failure)
 {
     const uint64_t give_up_ms = csi->sim->now_ms + CSI_SETTLE_MS;
     while (csi_run_for(csi, 1000) && !holds(csi))
         if (csi->sim->now_ms > give_up_ms)
-            sim_break(csi->sim, "invariant 234: %s", failure);
+            give_up_on_csi(csi, failure);
     return !csi->sim->result->broken;
 }
 

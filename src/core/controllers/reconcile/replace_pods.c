@@ -105,6 +105,20 @@ static void advance_adopted(const struct reconcile_context *ctx, struct control_
         workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + DELETE_RETRY_MS);
 }
 
+/* After a partition, the slot's new pod may be on another node, where it waits for the volume of
+ * the old one. The old pod must then stop without waiting for the new one to be available. */
+static void yield_volume(const struct reconcile_context *ctx,
+                         const struct control_workload *workload,
+                         const struct slot_assignments *slot)
+{
+    if (!slot->current || !is_old(ctx, workload, &slot->own) ||
+        !(workload->spec->strategy.recreate || slot->own.moves))
+        return;
+    struct control_pod *pod = pod_find(ctx->control, slot->own.pod_uid);
+    if (pod != NULL && attachments_until(ctx->control, pod) != BOOT_MS_NEVER)
+        pod_stop(ctx, pod, "its replacement needs its volume", false);
+}
+
 static void advance_slot(const struct reconcile_context *ctx, struct control_workload *workload,
                          struct candidates *candidates, uint32_t ordinal,
                          const struct slot_assignments *slot, const struct slot_action *action)
@@ -112,6 +126,7 @@ static void advance_slot(const struct reconcile_context *ctx, struct control_wor
     const struct assign_options options = {.rank = slot->own.rank};
     if (slot->adopted.present)
         advance_adopted(ctx, workload, ordinal, slot, action);
+    yield_volume(ctx, workload, slot);
     if (action->stop != NULL) {
         stop_ended(ctx, &slot->own, action->stop);
         stop_ended(ctx, &slot->own_other, action->stop);
