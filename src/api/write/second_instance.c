@@ -100,6 +100,12 @@ static bool have_same_port(const struct model_container *a, const struct model_c
     return false;
 }
 
+/* The data directories of databases that two servers corrupt. */
+static bool is_database_directory(const char *path)
+{
+    return paths_overlap(path, "/var/lib/postgresql") || paths_overlap(path, "/var/lib/mysql");
+}
+
 /* Images of one database go by many names, such as postgres and postgis, but keep its directory and
  * its port. /var/lib holds the private state of programs (FHS 3.0, 5.8). */
 static bool is_second_instance(struct instance a, struct instance b, bool is_shared_on_purpose)
@@ -113,7 +119,8 @@ static bool is_second_instance(struct instance a, struct instance b, bool is_sha
         (is_shared_on_purpose && !is_same_state))
         return false;
     const bool is_alike =
-        is_same_image || is_same_server || (is_same_state && !is_shared_on_purpose);
+        is_same_image || is_same_server ||
+        (is_same_state && (!is_shared_on_purpose || is_database_directory(a.mount->path)));
     return (is_same_state && is_same_server) ||
            (is_alike && run_same_program(a.container, b.container));
 }

@@ -7,8 +7,8 @@
 
 /* Returns true if a long-running container of each pod writes to the same files of the PVC `claim`,
  * and both seem to run the same program. If `is_shared_on_purpose`, only a program that keeps its
- * state under /var/lib counts, and only with the same image or port. O(product of the pods'
- * mounts). */
+ * state under /var/lib counts, and only with the same image or port, or in a database's directory.
+ * O(product of the pods' mounts). */
 bool pods_run_second_instance(const struct model_pod *a, const struct model_pod *b,
                               const char *claim, bool is_shared_on_purpose);
 
