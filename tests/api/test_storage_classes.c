@@ -203,6 +203,17 @@ START_TEST(a_missing_claim_does_not_release_the_volume_of_a_driver)
 }
 END_TEST
 
+static void register_driver(const char *node)
+{
+    char body[256];
+    (void)snprintf(body, sizeof(body),
+                   "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"drivers\":[{\"name\":\"a.example\","
+                   "\"nodeID\":\"a\"}]}}",
+                   node);
+    call("POST", "/apis/storage.k8s.io/v1/csinodes", body, 201);
+    settle();
+}
+
 START_TEST(a_missing_driver_and_a_failed_attachment_are_problems)
 {
 #define ATTACHMENTS "/apis/storage.k8s.io/v1/volumeattachments"
@@ -218,11 +229,12 @@ START_TEST(a_missing_driver_and_a_failed_attachment_are_problems)
     ck_assert_ptr_nonnull(strstr(response.text, "CSIDriverMissing"));
     ck_assert_ptr_null(strstr(response.text, "AttachmentStuck"));
     patch(ATTACHMENTS "/a/status", "{\"status\":{\"attachError\":{\"message\":\"no disk\"}}}", 200);
-    call("POST", "/apis/storage.k8s.io/v1/csinodes",
-         "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"drivers\":[{\"name\":\"a.example\","
-         "\"nodeID\":\"a\"}]}}",
-         201);
-    settle();
+    register_driver("removed");
+    call("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "CSIDriverMissing"));
+    call("GET", "/api/v1/nodes", NULL, 200);
+    register_driver(
+        field_text(json_array_get(field_at(response.json, "items"), 0), "metadata.name"));
     call("GET", "/shoal/v1/problems", NULL, 200);
     ck_assert_ptr_null(strstr(response.text, "CSIDriverMissing"));
     ck_assert_ptr_nonnull(strstr(response.text, "has not attached it: no disk"));

@@ -1,6 +1,8 @@
 /* The problems of CSI drivers: one that runs nowhere, and attachments that make no progress. */
 #include <stdio.h>
+#include <string.h>
 
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_search.h"
 #include "model/object/storage_class.h"
@@ -18,14 +20,19 @@ static const struct problem_type attachment_stuck = {"AttachmentStuck", PROBLEM_
                                                      HOLD_LONG_S, HINT_CSI_ATTACHMENT};
 
 struct driver_search {
+    struct api *api;
     char entry[MODEL_DRIVER_CHARS_MAX + 16];
     bool is_found;
 };
 
+/* A CSINode outlives its node, and may come from a backup. */
 static bool find_driver(void *context, const struct core_object *csinode)
 {
     struct driver_search *search = context;
-    search->is_found = model_json_contains(csinode->body, search->entry, 0);
+    uint64_t node = 0;
+    search->is_found =
+        model_json_contains(csinode->body, search->entry, 0) &&
+        nodes_count_named(search->api, strrchr(csinode->key, '/') + 1, false, &node) > 0;
     return !search->is_found;
 }
 
@@ -35,7 +42,7 @@ void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct findin
         model_claim_awaits_data(pvc) && field_at(pvc, "status.shoal.driver") == NULL
             ? json_object_get(field_at(pvc, "metadata.annotations"), MODEL_ANNOTATION_PROVISIONER)
             : field_at(pvc, "status.shoal.driver"));
-    struct driver_search search = {.is_found = false};
+    struct driver_search search = {.api = scan->api};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t message = BUF_INIT;
     if (driver == NULL || !model_provisioner_is_external(driver))
