@@ -135,6 +135,22 @@ csi_step_shared() {
     expect_equal "readonly" '{"m2":0,"m3":1}' "$(csi_calls 'map(select(.id == "shared" and .readonly != null) | {(.node): .readonly}) | add')"
 }
 
+csi_step_one_pod_at_a_time() {
+    csi_claim single ReadWriteOncePod
+    csi_pod first m3 'persistentVolumeClaim: {claimName: single}'
+    csi_await first
+    csi_pod second m3 'persistentVolumeClaim: {claimName: single}'
+    expect_soon_match 60 "the second pod" 'in use by pod first' csi_waiting_message second
+    # Only its pod keeps a PVC from being deleted, so the pod must outlast its mount.
+    touch "$(csi_disks)/single/busy"
+    machine_exec m1 shoal delete pod first --wait=false
+    expect_soon_equal 60 "a retry" true csi_calls 'map(select(.id == "single" and .method == "NodeUnpublishVolume")) | length > 2'
+    expect_equal "the pod that is still mounted" first "$(csi_get .metadata.name pod first)"
+    rm -- "$(csi_disks)/single/busy"
+    csi_await second
+    machine_exec m1 shoal delete pod second
+}
+
 csi_step_a_new_agent_unmounts() {
     machine_signal m2 agent KILL
     cluster_agent_start m2
@@ -187,6 +203,7 @@ case_a_csi_driver_provides_volumes() {
     csi_step_faults_delay_only_their_pods
     csi_step_inline
     csi_step_shared
+    csi_step_one_pod_at_a_time
     csi_step_a_new_agent_unmounts
     csi_step_expansion
     csi_step_failover

@@ -108,11 +108,17 @@ def publish(request):
         mount("inline", request["target"], "tmpfs", 0, "mode=755")
 
 
+def unpublish(request):
+    if os.path.exists(f"/disks/{request['id']}/busy"):
+        raise RuntimeError("the volume is busy")
+    unmount(request["target"])
+
+
 ACTIONS = {
     "NodeStageVolume": stage,
     "NodePublishVolume": publish,
     "NodeExpandVolume": lambda request: None,
-    "NodeUnpublishVolume": lambda request: unmount(request["target"]),
+    "NodeUnpublishVolume": unpublish,
     "NodeUnstageVolume": lambda request: unmount(request["staging"]),
 }
 

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "configs.h"
+#include "csi/csi.h"
 #include "csi_volumes.h"
 #include "images/pulls.h"
 #include "ingress_proxy/ingress_proxy.h"
@@ -37,8 +38,10 @@
 /* If a failed attempt to start a pod used this much CPU time, the pod is retried with backoff. */
 #define START_COSTLY_US 100000
 /* The agent does not follow assignments, so a rank polls for the others. */
-#define GANG_POLL_MS   100
-#define DRIVER_POLL_MS 100 /* While the stop of a CSI driver is delayed. */
+#define GANG_POLL_MS    100
+#define UNMOUNT_POLL_MS 100
+/* How long a stopped pod waits for its CSI volumes to be unmounted. It allows for one call. */
+#define RELEASE_DELAY_MS_MAX 120000
 
 static bool is_leftover(const struct agent_pod *pod)
 {
@@ -90,7 +93,7 @@ void agent_pods_init(struct agent *agent)
     TAILQ_INIT(&pods->start_queue);
     agent_timer_init(agent, &pods->start_timer);
     agent_timer_init(agent, &pods->gang_timer);
-    agent_timer_init(agent, &pods->driver_timer);
+    agent_timer_init(agent, &pods->unmount_timer);
     agent_timer_init(agent, &pods->configs_timer);
 }
 
@@ -310,41 +313,79 @@ void pods_start(struct agent *agent, const struct effect *effect)
 
 /* ---- Stopping */
 
+static void on_unmount_timer(uv_timer_t *timer);
+
+static void watch_unmounts(struct agent *agent)
+{
+    if (!uv_is_active((uv_handle_t *)&agent->pods->unmount_timer))
+        (void)uv_timer_start(&agent->pods->unmount_timer, on_unmount_timer, UNMOUNT_POLL_MS,
+                             UNMOUNT_POLL_MS);
+}
+
+static bool has_csi_mounts(const struct agent *agent, const struct agent_pod *pod)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(pod->uid, id);
+    return agent->csi != NULL && csi_has_pod(agent->csi, id);
+}
+
+/* Keeps a pod without processes terminating until its CSI volumes are unmounted, because it keeps
+ * its PVCs from being deleted. Returns false if the pod is to be released now. */
+static bool delay_release(struct agent *agent, struct agent_pod *pod)
+{
+    if (pod->release_boot_ms != 0 || !has_csi_mounts(agent, pod))
+        return false;
+    pod->release_boot_ms = agent_now().boot_ms + RELEASE_DELAY_MS_MAX;
+    agent_pod_set_state(pod, AGENT_POD_STOPPING);
+    pulls_leave(pod);
+    agent_due(agent, WORK_ENDED_PODS);
+    watch_unmounts(agent);
+    return true;
+}
+
+static void release_now(struct agent *agent, struct agent_pod *pod)
+{
+    (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
+    pods_unpin(agent, pod->uid);
+    pods_drop(agent, pod);
+}
+
 static void stop_now(struct agent *agent, struct agent_pod *pod, uint32_t grace_ms,
                      const char *reason)
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
     pod_id_format(pod->uid, id);
     pod->delayed_stop.since_boot_ms = 0;
-    if (runtime_stop_pod(agent->runtime, id, grace_ms, reason, &ERROR_INIT) == 0) {
+    if (runtime_stop_pod(agent->runtime, id, grace_ms, reason, &ERROR_INIT) == 0)
         agent_pod_set_state(pod, AGENT_POD_STOPPING);
-        return;
-    }
-    (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
-    pods_unpin(agent, pod->uid);
-    pods_drop(agent, pod);
+    else if (!delay_release(agent, pod))
+        release_now(agent, pod);
 }
 
-static void on_driver_timer(uv_timer_t *timer)
+static void on_unmount_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     if (agent->closing)
         return;
     const uint64_t unmount_ms = csi_volumes_unmount_ms(agent);
-    bool has_delayed = false;
+    const boot_ms_t now_boot_ms = agent_now().boot_ms;
+    (void)uv_timer_stop(timer);
     for (struct agent_pod *pod = pods_next(agent, NULL), *next; pod != NULL; pod = next) {
         struct delayed_stop *stop = &pod->delayed_stop;
         next = pods_next(agent, pod);
-        if (stop->since_boot_ms == 0)
-            continue;
-        stop->delay_ms = unmount_ms > 0 ? max_u64(stop->delay_ms, unmount_ms) : 0;
-        if (agent_now().boot_ms < stop->since_boot_ms + stop->delay_ms)
-            has_delayed = true;
-        else
-            stop_now(agent, pod, stop->grace_ms, stop->reason);
+        if (pod->release_boot_ms != 0) {
+            if (now_boot_ms < pod->release_boot_ms && has_csi_mounts(agent, pod))
+                watch_unmounts(agent);
+            else
+                release_now(agent, pod);
+        } else if (stop->since_boot_ms != 0) {
+            stop->delay_ms = unmount_ms > 0 ? max_u64(stop->delay_ms, unmount_ms) : 0;
+            if (now_boot_ms < stop->since_boot_ms + stop->delay_ms)
+                watch_unmounts(agent);
+            else
+                stop_now(agent, pod, stop->grace_ms, stop->reason);
+        }
     }
-    if (!has_delayed)
-        (void)uv_timer_stop(timer);
 }
 
 /* The pod of a CSI driver outlives the pods that stop along with it, as in a shutdown, because only
@@ -366,8 +407,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
         pod->delayed_stop =
             (struct delayed_stop){.since_boot_ms = agent_now().boot_ms, .grace_ms = grace_ms};
         (void)snprintf(pod->delayed_stop.reason, sizeof(pod->delayed_stop.reason), "%s", reason);
-        (void)uv_timer_start(&agent->pods->driver_timer, on_driver_timer, DRIVER_POLL_MS,
-                             DRIVER_POLL_MS);
+        watch_unmounts(agent);
     } else {
         stop_now(agent, pod, grace_ms, reason);
     }
@@ -412,6 +452,11 @@ static void on_leftover_gone(struct agent *agent, struct agent_pod *pod)
 static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *event)
 {
     event->pod.refused = pod != NULL && pod->state != AGENT_POD_STOPPING;
+    if (pod != NULL && !event->pod.refused && delay_release(agent, pod)) {
+        pods_set_ip(agent, pod, 0);
+        event->pod.state = WIRE_ASSIGNMENT_STATE_STOPPING;
+        return;
+    }
     pods_unpin(agent, event->pod.pod_uid);
     if (pod != NULL)
         pods_drop(agent, pod);

@@ -10,8 +10,8 @@ struct pods {
     TAILQ_HEAD(, agent_pod) start_queue; /* The pods that are waiting to start, oldest first. */
     uint64_t starts_cpu_us; /* CPU time spent starting pods since `start_timer` last ran. */
     uv_timer_t start_timer;
-    uv_timer_t gang_timer;   /* Runs while a pod waits for the other ranks of its gang. */
-    uv_timer_t driver_timer; /* Runs while the stop of a CSI driver's pod is delayed. */
+    uv_timer_t gang_timer;    /* Runs while a pod waits for the other ranks of its gang. */
+    uv_timer_t unmount_timer; /* Runs while a stop waits for CSI volumes to be unmounted. */
 
     uv_timer_t configs_timer;
     struct writing *configs_job; /* The job that is writing a pod's files, or NULL. */

@@ -48,6 +48,7 @@ struct agent_pod {
     boot_ms_t retry_boot_ms; /* Earliest retry after the runtime rejected the pod, or 0. */
     uint64_t retry_pause_ms;
     struct delayed_stop delayed_stop;
+    boot_ms_t release_boot_ms; /* If not 0, it waits for its CSI volumes, at most until then. */
     /* Result of the job that wrote the pod's files. Owned; may be NULL. */
     struct error *files_result;
     json_t *tokens;        /* The tokens in its files, so that a refresh keeps them. May be NULL. */

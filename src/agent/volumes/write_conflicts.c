@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "csi/csi.h"
 #include "model/object/volume.h"
 #include "runtime/active_pods.h"
 #include "runtime/freeze.h"
@@ -37,6 +38,17 @@ static bool is_same_data(const struct runtime_volume *a, const struct runtime_vo
         return strcmp(a->remote.server, b->remote.server) == 0 &&
                strcmp(a->remote.path, b->remote.path) == 0;
     return a->kind == RUNTIME_VOLUME_HOST_PATH && strcmp(a->host_path, b->host_path) == 0;
+}
+
+/* Each pod has its own mount of a CSI volume, which is named after the PersistentVolume. Tenants
+ * choose the names of inline volumes, so those must not match across namespaces. */
+static bool is_same_claim(const struct search *search, size_t index,
+                          const struct runtime_pod *other, const struct runtime_volume *theirs)
+{
+    const struct runtime_pod *own = &search->podspec->pod;
+    return search->modes[index] != 0 && own->volumes[index].is_external && theirs->is_external &&
+           strcmp(own->namespace_name, other->namespace_name) == 0 &&
+           csi_targets_share_name(own->volumes[index].host_path, theirs->host_path);
 }
 
 static bool decode_tag(struct search *search, const struct runtime_pod *pod,
@@ -94,7 +106,8 @@ static bool check_pod(void *context, const struct runtime_pod *other)
     const struct runtime_pod *own = &search->podspec->pod;
     for (size_t i = 0; i < own->volumes_count && strcmp(own->id, other->id) != 0; i++)
         for (size_t k = 0; k < other->volumes_count; k++) {
-            const char *why = is_same_data(&own->volumes[i], &other->volumes[k])
+            const char *why = is_same_data(&own->volumes[i], &other->volumes[k]) ||
+                                      is_same_claim(search, i, other, &other->volumes[k])
                                   ? conflict_of(search, i, other, &other->volumes[k])
                                   : NULL;
             if (why == NULL)

@@ -131,6 +131,8 @@ const char *csi_operation_name(const struct csi_volume *volume);
  * errno if it cannot start. */
 struct csi_group_task *csi_group_task_start(struct csi *csi, const char *path, gid_t group,
                                             void (*done)(void *user, int errnum), void *user);
+/* Returns true if the file system does not allow the change, so that a retry is of no use. */
+bool csi_group_is_refused(int errnum);
 /* Kills the process. `done` is not called. */
 void csi_group_task_cancel(struct csi_group_task *task);
 void csi_group_tasks_free(struct csi *csi);

@@ -216,11 +216,15 @@ static void on_group_set(void *user, int errnum)
     struct csi_volume *volume = user;
     struct csi_mount *mount = volume->mount;
     struct error error = ERROR_INIT;
-    if (errnum != 0) {
-        (void)error_set_errno(&error, errnum, "cannot change the group of its files");
+    if (errnum != 0)
+        (void)error_set_errno(&error, errnum, "cannot change the group of all files in %s",
+                              mount->target.path);
+    if (errnum != 0 && !csi_group_is_refused(errnum)) {
         finish_operation(volume, &error);
         return;
     }
+    if (errnum != 0) /* The kubelet also starts the pod, as on an export with root_squash. */
+        volume->csi->options.on_failure(volume->csi->options.user, &error);
     finish_operation(volume, NULL);
     csi_retry_note(volume->csi, &mount->retry, NULL);
     json_decref(mount->request);

@@ -61,6 +61,12 @@ void csi_target_path(const char *dir, const char *pod_uid, const char *name, str
     buf_printf(path, "%s/" PODS_DIR "/%s/" POD_VOLUMES_DIR "/%s/" TARGET_NAME, dir, pod_uid, name);
 }
 
+bool csi_targets_share_name(const char *a, const char *b)
+{
+    const char *rest_a = strstr(a, POD_VOLUMES_DIR), *rest_b = strstr(b, POD_VOLUMES_DIR);
+    return rest_a != NULL && rest_b != NULL && strcmp(rest_a, rest_b) == 0;
+}
+
 void csi_staging_path(const char *dir, const json_t *record, struct buf *path)
 {
     buf_printf(path, "%s/" STAGING_DIR "/%s/", dir, field_text(record, CSI_RECORD_DRIVER));

@@ -24,6 +24,12 @@ struct csi_group_task {
     void *user;
 };
 
+bool csi_group_is_refused(int errnum)
+{
+    return errnum == EPERM || errnum == EACCES || errnum == EROFS || errnum == ENOTSUP ||
+           errnum == ENOSYS;
+}
+
 /* Returns 0 or an errno. Skips a volume whose root has the group, as for OnRootMismatch. */
 static int set_group_of(const char *path, gid_t group)
 {
@@ -34,7 +40,13 @@ static int set_group_of(const char *path, gid_t group)
         return errno;
     if (status.st_gid == group && (status.st_mode & wanted) == wanted)
         return 0;
-    return dirtree_set_group(fd, group) < 0 ? errno : 0;
+    if (dirtree_set_group(fd, group) == 0)
+        return 0;
+    const int errnum = errno;
+    /* The root was left out, but the pod may need nothing else. */
+    if (csi_group_is_refused(errnum) && fchown(fd, (uid_t)-1, group) == 0)
+        (void)fchmod(fd, (status.st_mode & 07777) | wanted);
+    return errnum;
 }
 
 static _Noreturn void run_group_child(const char *path, gid_t group)

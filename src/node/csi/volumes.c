@@ -107,8 +107,10 @@ void csi_volumes_advance(struct csi *csi)
     struct csi_mount *mount, *next;
     LIST_FOREACH_SAFE(volume, &csi->volumes, in_csi, next_volume)
     {
+        const bool is_unstaging = volume->is_draining && volume->staging.state != CSI_POINT_ABSENT;
         LIST_FOREACH_SAFE(mount, &volume->mounts, in_volume, next)
-        if (!mount->is_needed && mount->target.state == CSI_POINT_ABSENT && mount != volume->mount)
+        if (!mount->is_needed && mount->target.state == CSI_POINT_ABSENT &&
+            mount != volume->mount && !is_unstaging)
             free_mount(volume, mount);
         if (LIST_EMPTY(&volume->mounts) && volume->staging.state == CSI_POINT_ABSENT &&
             volume->operation == NULL)
@@ -278,4 +280,15 @@ void csi_each_volume(const struct csi *csi,
 bool csi_has_volumes(const struct csi *csi)
 {
     return !LIST_EMPTY(&csi->volumes);
+}
+
+bool csi_has_pod(const struct csi *csi, const char *pod_id)
+{
+    const struct csi_volume *volume;
+    const struct csi_mount *mount;
+    LIST_FOREACH (volume, &csi->volumes, in_csi)
+        LIST_FOREACH (mount, &volume->mounts, in_volume)
+            if (strcmp(field_text(mount->target.record, CSI_RECORD_POD), pod_id) == 0)
+                return true;
+    return false;
 }

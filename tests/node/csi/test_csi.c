@@ -260,9 +260,12 @@ START_TEST(a_volume_is_not_unstaged_while_it_is_published)
     failing = "NodeUnpublishVolume";
     retain("{}");
     RUN_UNTIL(has_problem("NodeUnpublishVolume failed"));
+    failing = "NodeUnstageVolume";
+    RUN_UNTIL(has_problem("NodeUnstageVolume failed"));
+    ck_assert(csi_has_pod(csi, "a"));
     failing = "";
-    unmount_all();
-    expect_calls("Stage Publish Unpublish Unpublish Unstage ");
+    RUN_UNTIL(!csi_has_pod(csi, "a"));
+    expect_calls("Stage Publish Unpublish Unpublish Unstage Unstage ");
 }
 END_TEST
 
@@ -313,6 +316,24 @@ START_TEST(a_mount_that_the_driver_leaves_is_kept_until_a_purge)
     csi_purge(dir, "me");
     unmount_all();
     expect_calls("Unpublish Unstage ");
+}
+END_TEST
+
+START_TEST(a_file_system_that_refuses_fs_group_is_still_usable)
+{
+    static const char target[] = "pods/a/volumes/kubernetes.io~csi/pv/mount";
+    json_auto_t *request = request_of("a");
+    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    start_driver();
+    mount_for("a");
+    ck_assert_int_eq(mkdir(path_of(target), 0700), 0);
+    ck_assert_int_eq(mount("disk", path_of(target), "tmpfs", MS_RDONLY, NULL), 0);
+    (void)json_object_update_new(request,
+                                 json_pack("{s:i, s:s}", "fsGroup", 77, "fsGroupPolicy", "File"));
+    csi_republish(csi, request);
+    RUN_UNTIL(failures_count > 0);
+    ck_assert_str_eq(publish("a"), "");
+    csi_purge(dir, "me");
 }
 END_TEST
 
@@ -370,8 +391,10 @@ int main(void)
     tcase_add_test(tcase, a_volume_is_not_unstaged_while_it_is_published);
     tcase_add_test(tcase, mounts_survive_a_restart);
     tcase_add_test(tcase, files_at_a_mount_point_are_never_deleted);
-    if (geteuid() == 0)
+    if (geteuid() == 0) {
         tcase_add_test(tcase, a_mount_that_the_driver_leaves_is_kept_until_a_purge);
+        tcase_add_test(tcase, a_file_system_that_refuses_fs_group_is_still_usable);
+    }
     tcase_add_test(tcase, a_mounted_volume_is_expanded_once_and_republished_on_request);
     tcase_add_loop_test(tcase, a_registrar_learns_that_its_driver_is_rejected, 0, 2);
     tcase_add_test(tcase, the_name_of_a_driver_cannot_leave_its_directory);

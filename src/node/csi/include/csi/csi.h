@@ -40,7 +40,7 @@ struct csi_options {
     /* The result of a function below may have changed. A new volume is reported before its driver
      * is called. */
     void (*on_change)(void *user);
-    /* An attempt has failed, and will be repeated. */
+    /* Something has failed. It is retried unless it was optional. */
     void (*on_failure)(void *user, const struct error *error);
 };
 
@@ -61,6 +61,8 @@ json_t *csi_list_drivers(const struct csi *csi);
 
 /* Appends the path at which the request with this `podUID` and `name` is mounted. */
 void csi_target_path(const char *dir, const char *pod_uid, const char *name, struct buf *path);
+/* Returns true if two such paths have the same `name`. */
+bool csi_targets_share_name(const char *a, const char *b);
 /* Returns 0 if the volume is mounted for the pod. Otherwise starts that, and fails; repeat the call
  * after `on_change`. The code is ERROR_UNAVAILABLE unless something is wrong. Copies `request`. */
 int csi_publish(struct csi *csi, const json_t *request, struct error *error);
@@ -85,5 +87,7 @@ void csi_each_volume(const struct csi *csi,
                      void (*visit)(void *context, const struct csi_volume_state *volume),
                      void *context);
 bool csi_has_volumes(const struct csi *csi);
+/* Returns true until the pod's volumes are unpublished, and unstaged if no other pod needs them. */
+bool csi_has_pod(const struct csi *csi, const char *pod_id);
 
 #endif
