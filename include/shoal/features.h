@@ -26,6 +26,10 @@
 #define CORE_FEATURE_OIDC 13
 /* CSI drivers, their kinds and their volumes (docs/adr/0234). */
 #define CORE_FEATURE_CSI 13
+/* In-place resize, pod-level resources and ContainerResource metrics (docs/adr/0239). */
+#define CORE_FEATURE_POD_SIZES 13
+/* AppArmor profiles, recursiveReadOnly and supplementalGroupsPolicy (docs/adr/0240). */
+#define CORE_FEATURE_CONFINEMENT 13
 /* Source volumes (docs/adr/0201). */
 #define CORE_FEATURE_SOURCE_VOLUMES 13
 /* The ranks of a gang restart together (docs/adr/0199). */

@@ -182,6 +182,8 @@ static int find_rejected(const struct agent *agent, struct core_config *config, 
     if (runtime_try_users(agent->options->data_dir, &reason) < 0)
         (void)snprintf(config->userns_problem, sizeof(config->userns_problem), "%s",
                        reason.message);
+    config->self.has_user_namespaces = config->userns_problem[0] == '\0';
+    config->self.has_recursive_read_only = runtime_has_recursive_read_only();
     return host_forbidden(agent->options->forbid, &config->forbidden, error);
 }
 

@@ -21,6 +21,7 @@
 #include "pods/configs.h"
 #include "pods/csi_volumes.h"
 #include "pods/pod_object.h"
+#include "pods/pod_resize.h"
 #include "pods/pods.h"
 #include "shoal/quarantine.h"
 #include "state/step.h"
@@ -128,6 +129,9 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         return;
     case EFFECT_POD_STOP:
         pods_stop(agent, effect);
+        return;
+    case EFFECT_POD_RESIZE:
+        pod_resize(agent, effect);
         return;
     case EFFECT_POD_UNTIL:
         pods_limit(agent, effect);

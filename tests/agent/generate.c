@@ -274,6 +274,17 @@ static const struct {
     {"VolumeProjection", {"secret", "configMap", "downwardAPI", "serviceAccountToken"}},
 };
 
+/* Removes most of what depends on other fields, so that enough documents are valid. */
+static void thin_out(struct prng *prng, json_t *made)
+{
+    static const char *const rare[] = {"resizePolicy", "recursiveReadOnly", "appArmorProfile"};
+    for (size_t i = 0; i < sizeof(rare) / sizeof(rare[0]); i++)
+        if (json_object_get(made, rare[i]) != NULL && chance(prng, 70))
+            (void)json_object_del(made, rare[i]);
+    if (json_object_get(made, "containers") != NULL && chance(prng, 80))
+        (void)json_object_del(made, "resources");
+}
+
 static json_t *object(struct prng *prng, const struct model_schema_object *schema)
 {
     json_t *made = json_object();
@@ -292,6 +303,9 @@ static json_t *object(struct prng *prng, const struct model_schema_object *schem
     for (size_t i = 0; i < sizeof(choices) / sizeof(choices[0]); i++)
         if (strcmp(choices[i].type, schema->name) == 0)
             keep_one(prng, made, choices[i].fields);
+    if (deep && json_object_get(made, "path") != NULL && chance(prng, 80)) /* They must differ. */
+        json_object_set_new(made, "path", json_sprintf("f%d", (int)prng_below(prng, 1000)));
+    thin_out(prng, made);
     if (strcmp(schema->name, "CSIVolumeSource") == 0)
         json_object_set_new(made, "volumeAttributes", json_pack("{s:s}", "url", "hf://org/model"));
     return made;

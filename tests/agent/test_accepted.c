@@ -11,7 +11,7 @@
 #include "pod/pod_store.h"
 #include "podspec/podspec.h"
 
-#define DOCUMENTS_COUNT 800
+#define DOCUMENTS_COUNT 1400
 #define REPAIRS_MAX     30
 
 /* Returns an image as the image store would. It is freed with the podspec. */

@@ -145,6 +145,10 @@ static void step(struct rig *rig, const struct event *event)
             if (rig->on_send != NULL)
                 rig->on_send(effect);
             break;
+        case EFFECT_POD_RESIZE:
+            if (rig->on_pod_effect != NULL)
+                rig->on_pod_effect(effect);
+            break;
         case EFFECT_POD_UNTIL:
         case EFFECT_WATCH:
         case EFFECT_KEYS:

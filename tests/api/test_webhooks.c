@@ -171,8 +171,9 @@ static void assert_subresource_denied(const struct subresource *subresource, con
     (void)snprintf(url, sizeof(url), "%s/%s", object_url, subresource->name);
     for (size_t i = 0; i < subresource->methods_count; i++) {
         const enum http1_method method = subresource->methods[i];
-        const bool is_whole =
-            strcmp(subresource->name, "status") == 0 || strcmp(subresource->name, "approval") == 0;
+        const bool is_whole = strcmp(subresource->name, "status") == 0 ||
+                              strcmp(subresource->name, "approval") == 0 ||
+                              strcmp(subresource->name, "resize") == 0;
         const bool connects =
             subresource->rule == RULE_RESOURCE_CREATE || strcmp(subresource->name, "proxy") == 0;
         if (method == HTTP1_HEAD || (method == HTTP1_GET && !connects) ||

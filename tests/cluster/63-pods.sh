@@ -211,3 +211,98 @@ YAML
     machine_exec m1 shoal delete pod/own secret/own configmap/own
     then_clean
 }
+
+# _resize POD CONTAINER RESOURCES
+_resize() {
+    local response
+    response=$(machine_exec m1 curl -sS --fail-with-body --unix-socket /run/shoal/shoal.sock -X PATCH \
+        -H 'Content-Type: application/strategic-merge-patch+json' "http://shoal/api/v1/namespaces/default/pods/$1/resize" \
+        -d "$(jq -nc "{spec: {containers: [{name: \"$2\", resources: $3}]}}")") || fail "the resize: $response"
+}
+# _sizes POD: prints the restarts and the actual limits of each container, and the resize conditions.
+_sizes() {
+    machine_exec m1 shoal get pod "$1" -o json | jq -r '.status | [(.containerStatuses[] | .restartCount, .resources.limits[]),
+        (.conditions[] | select(.type | startswith("PodResize")) | .reason // .type)] | join(" ")'
+}
+# _limits POD CONTAINER: prints the limits of the container's cgroup, and the limit in its environment.
+_limits() {
+    machine_exec m1 shoal exec "$1" -c "$2" -- sh -c 'cd /sys/fs/cgroup
+        echo $(cat cpu.max cpu/cpu.cfs_quota_us 2>/dev/null | cut -d" " -f1) $(cat memory.max memory/memory.limit_in_bytes 2>/dev/null) \
+            $(strings /proc/1/environ | sed -n s/^MIB=//p)'
+}
+
+# tests/nightly/confinement does this with cgroup v2 on every host.
+case_a_pod_is_resized_in_place() {
+    local pod
+    given_cluster
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: sized}
+spec:
+  selector: {matchLabels: {app: sized}}
+  template:
+    metadata: {labels: {app: sized}}
+    spec:
+      nodeSelector: {kubernetes.io/hostname: m2}
+      terminationGracePeriodSeconds: 0
+      containers:
+      - &main
+        name: main
+        image: shoal.example/busybox:1
+        command: [sleep, '1000']
+        env: [{name: MIB, valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: 1Mi}}}]
+        resources: {limits: {cpu: 100m, memory: 32Mi}}
+      - {<<: *main, name: strict, resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}]}
+YAML
+    await_ready m1 1
+    pod=$(pods m1 '.items[0].metadata.name')
+    _resize "$pod" main '{cpu: "200m", memory: "64Mi"} | {requests: ., limits: .}'
+    _resize "$pod" strict '{memory: "48Mi"} | {requests: ., limits: .}'
+    expect_soon_match 20 "the status" '^0 200m 64Mi 1 100m 48Mi$' _sizes "$pod"
+    expect_equal "the container that kept running" "20000 67108864 32" "$(_limits "$pod" main)"
+    expect_soon_match 10 "the container that restarted" '^10000 50331648 48$' _limits "$pod" strict
+
+    machine_signal m2 agent KILL
+    _resize "$pod" main '{memory: "16Mi"} | {requests: ., limits: .}'
+    cluster_agent_start m2
+    expect_soon_match 20 "the status after a restart" '^0 200m 16Mi 1 100m 48Mi$' _sizes "$pod"
+    expect_equal "the limits after a restart" "20000 16777216 32" "$(_limits "$pod" main)"
+    _resize "$pod" main '{cpu: "9999"} | {requests: ., limits: .}'
+    expect_soon_match 20 "too much" '^0 200m 16Mi 1 100m 48Mi Infeasible$' _sizes "$pod"
+    machine_exec m1 shoal delete deployment/sized
+    then_clean
+}
+
+# The pod replaces the image's /etc/group with one that makes root a member of the group 50.
+case_a_pod_has_limits_of_its_own_and_only_its_groups() {
+    local policy
+    given_cluster
+    machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {name: groups}, data: {group: "a:x:50:root"}}'
+    for policy in Merge Strict; do
+        machine_exec m1 shoal apply -f - <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: ${policy,}}
+spec:
+  terminationGracePeriodSeconds: 0
+  resources: {limits: {cpu: 100m, memory: 32Mi}}
+  securityContext: {runAsUser: 0, supplementalGroups: [7], supplementalGroupsPolicy: $policy}
+  volumes: [{name: groups, configMap: {name: groups}}]
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [sleep, '1000']
+    env: [{name: MIB, valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: 1Mi}}}]
+    volumeMounts: [{name: groups, mountPath: /etc/group, subPath: group}]
+YAML
+    done
+    await_ready m1 2
+    expect_equal "the limits" "10000 33554432 32" "$(_limits strict main)"
+    expect_equal "the merged groups" "0 7 50" "$(machine_exec m1 shoal exec merge -- id -G)"
+    expect_equal "the groups" "0 7" "$(machine_exec m1 shoal exec strict -- id -G)"
+    expect_equal "the status" '{"gid":0,"supplementalGroups":[0,7],"uid":0}' \
+        "$(machine_exec m1 shoal get pod strict -o json | jq -cS '.status.containerStatuses[0].user.linux')"
+    machine_exec m1 shoal delete pod/merge pod/strict configmap/groups
+    then_clean
+}

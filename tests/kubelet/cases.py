@@ -60,10 +60,20 @@ CASES = {
     'user-override': pod('/bin/probe process', 'group', securityContext={'runAsUser': 1000, 'allowPrivilegeEscalation': False}),
     'user-groups': pod('/bin/probe process /v /labels /labels/name', mounts=[('/v', EMPTY), ('/labels', LABELS)],
                        spec={'securityContext': {'runAsUser': 1000, 'runAsGroup': 7, 'fsGroup': 8, 'supplementalGroups': [9]}}),
+    'user-merged-groups': pod('/bin/probe process', spec={'securityContext': {
+        'runAsUser': 1000, 'supplementalGroups': [9], 'supplementalGroupsPolicy': 'Merge'}}),
     'user-streams': shell('echo a=1 >/dev/stdout; echo b=2 >/proc/1/fd/1; echo done >/dev/termination-log', image='number'),
     'user-not-root': pod('/bin/true', securityContext={'runAsNonRoot': True}),
     'capabilities': pod('/bin/probe process', securityContext={'capabilities': {'drop': ['ALL'], 'add': ['NET_ADMIN']}}),
 
+    'apparmor-unconfined': pod('/bin/probe process', securityContext={'appArmorProfile': {'type': 'Unconfined'}}),
+    'pod-limits': shell('echo cpu=$CPU; echo memory=$MEMORY; echo score=$(cat /proc/self/oom_score_adj); cd /sys/fs/cgroup; '
+                        'echo limit=$(cat memory.max memory/memory.limit_in_bytes 2>/dev/null); '
+                        'echo quota=$(cat cpu.max cpu/cpu.cfs_quota_us 2>/dev/null)',
+                        spec={'resources': {'limits': {'cpu': '200m', 'memory': '64Mi'}}},
+                        env=[{'name': name.upper(), 'valueFrom': {'resourceFieldRef': {'resource': f'limits.{name}'}}}
+                             for name in ('cpu', 'memory')]),
+    'read-only-if-possible': pod('/bin/probe /a', mounts=[('/a', EMPTY, {'readOnly': True, 'recursiveReadOnly': 'IfPossible'})]),
     'read-only-root': pod('/bin/probe / /srv/app /etc/hosts /etc/hostname /etc/resolv.conf /dev/shm /dev/termination-log',
                           workingDir='/srv/app', securityContext=READ_ONLY_ROOT),
     'workdir-in-volume': pod('/bin/probe /v/a/b', workingDir='/v/a/b', mounts=[('/v', EMPTY)], securityContext={'runAsUser': 1000}),

@@ -237,7 +237,7 @@ START_TEST(warnings_do_not_hide_errors)
     struct buf text = BUF_INIT;
     buf_append_text(&text, "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [");
     for (int i = 0; i < 30; i++)
-        buf_printf(&text, "{name: a%d, image: a, resizePolicy: [x]},", i);
+        buf_printf(&text, "{name: a%d, image: a, securityContext: {seLinuxOptions: {a: b}}},", i);
     buf_append_text(&text, "], zzz: 1}}");
     struct model_objects objects;
     struct model_issues issues;

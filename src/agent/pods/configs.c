@@ -6,6 +6,7 @@
 
 #include "agent_internal.h"
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
@@ -326,6 +327,25 @@ static int update_pod(struct agent *agent, int pod_fd, struct agent_pod *pod, st
         return 0; /* A background job now owns the podspec. */
     podspec_free(podspec);
     return result;
+}
+
+void configs_resize(struct agent *agent, const uint8_t pod_uid[static 16],
+                    const struct model_sizes *sizes)
+{
+    buf_auto_t text = BUF_INIT, resized = BUF_INIT;
+    struct error error = ERROR_INIT;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(pod_uid, id);
+    fd_auto_t configs_fd = configs_open_directory(agent, &error);
+    fd_auto_t pod_fd = openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (pod_fd < 0 || !configs_read_description(pod_fd, &text))
+        return;
+    const char *body = strchr(buf_text(&text), '\n') + 1;
+    buf_append(&resized, text.data, (size_t)(body - buf_text(&text)));
+    model_sizes_write(bytes_of_string(body), sizes, &resized);
+    if (config_files_write(pod_fd, CONFIGS_DESCRIPTION, 0600, bytes_of_buf(&resized), &error) < 0)
+        agent_warn("pod %s: cannot update the downward API files: %s", id, error.message);
+    configs_refresh(agent);
 }
 
 static void refresh_pod(struct agent *agent, int configs_fd, struct agent_pod *pod)

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "model/decode/pod.h"
+#include "model/pod/sizes.h"
 #include "podspec/podspec.h"
 
 struct agent_pod;
@@ -22,6 +23,9 @@ int configs_read(struct agent *agent, struct podspec *podspec, const struct pods
 int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **podspec,
                   struct error *error);
 void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
+/* Gives the pod's description these sizes, if it has one, and schedules an update of its files. */
+void configs_resize(struct agent *agent, const uint8_t pod_uid[static 16],
+                    const struct model_sizes *sizes);
 
 /* Schedules a retry of waiting pods and an update of files after an object or key changed. The
  * work is spread over several loop iterations if necessary. */

@@ -19,7 +19,15 @@ static void container_status(const struct runtime_container_status *from,
         .ready = from->ready,
         .restarts = from->restart_count,
         .started_wall_ms = from->started_wall_ms,
+        .user =
+            utf8_prefix(from->user != NULL ? from->user : "", WIRE_CONTAINER_STATUS_USER_BYTES_MAX),
     };
+    if (from->has_size) {
+        to->has_size = true;
+        to->size = CONTAINER_SIZE_AS(struct wire_container_size, from->size);
+        to->resize_error =
+            utf8_prefix(from->resize_error, WIRE_CONTAINER_STATUS_RESIZE_ERROR_BYTES_MAX);
+    }
     if (from->state == RUNTIME_CONTAINER_WAITING) {
         to->state = WIRE_CONTAINER_STATE_WAITING;
         to->reason = utf8_prefix(from->reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);

@@ -129,6 +129,11 @@ static int check_sub_paths(const struct model_container *spec, const struct mode
 static void build_mounts(struct podspec *podspec, const struct model_container *spec,
                          const struct model_process *process, struct runtime_container *container)
 {
+    static const enum runtime_recursion recursions[] = {
+        [MODEL_RECURSION_DISABLED] = RUNTIME_RECURSION_DEFAULT,
+        [MODEL_RECURSION_IF_POSSIBLE] = RUNTIME_RECURSION_IF_POSSIBLE,
+        [MODEL_RECURSION_ENABLED] = RUNTIME_RECURSION_REQUIRED,
+    };
     struct runtime_mount *mounts =
         arena_alloc(&podspec->arena, spec->mounts_count + 1, sizeof(*mounts));
     for (size_t i = 0; i < spec->mounts_count; i++) {
@@ -142,10 +147,19 @@ static void build_mounts(struct podspec *podspec, const struct model_container *
                            : volume->kind == MODEL_VOLUME_HOST_PATH ? RUNTIME_PROPAGATION_NODE
                                                                     : RUNTIME_PROPAGATION_POD,
             .read_only = spec->mounts[i].read_only || volume->read_only,
+            .recursion = recursions[spec->mounts[i].recursion],
         };
     }
     container->mounts = mounts;
     container->mounts_count = spec->mounts_count;
+}
+
+/* As in containerd, a privileged container gets only a profile that it names. */
+static const char *app_armor_of(const struct model_security *security)
+{
+    if (security->has_app_armor && security->app_armor_profile[0] != '\0')
+        return security->app_armor_profile;
+    return security->has_app_armor && !security->privileged ? RUNTIME_APP_ARMOR_DEFAULT : NULL;
 }
 
 static void build_security(struct podspec *podspec, const struct model_container *spec,
@@ -160,6 +174,8 @@ static void build_security(struct podspec *podspec, const struct model_container
         groups[groups_count++] = (uint32_t)podspec->spec.fs_group;
     container->groups = groups;
     container->groups_count = groups_count;
+    container->has_strict_groups = podspec->spec.has_strict_groups;
+    container->app_armor = app_armor_of(security);
     container->run_as_uid =
         security->run_as_user == MODEL_ID_NONE ? RUNTIME_ID_UNSET : security->run_as_user;
     container->run_as_gid =
@@ -306,6 +322,7 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
 {
     const struct model_container *spec = podspec_container(podspec, index);
     const struct image *image = podspec->images[index];
+    const struct container_size size = model_effective_size(&podspec->spec, spec);
     struct model_process process;
     *container = (struct runtime_container){
         .name = spec->name,
@@ -325,9 +342,10 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
                : image->config.working_dir[0] != '\0' ? image->config.working_dir
                                                       : NULL,
         .user = user_of(podspec, spec, image),
-        .resources = {.cpu_request_milli = milli_of(spec->resources.cpu_request_milli),
-                      .cpu_limit_milli = milli_of(spec->resources.cpu_limit_milli),
-                      .memory_limit_bytes = spec->resources.memory_limit_bytes,
+        .resources = {.cpu_request_milli = milli_of(size.cpu_request_milli),
+                      .cpu_limit_milli = milli_of(size.cpu_limit_milli),
+                      .memory_request_bytes = size.memory_request_bytes,
+                      .memory_limit_bytes = size.memory_limit_bytes,
                       .disk_limit_bytes = spec->resources.ephemeral_limit_bytes,
                       .disk_request_bytes = spec->resources.ephemeral_request_bytes},
         .stop_signal = image_stop_signal(spec->stop_signal[0] != '\0' ? spec->stop_signal
@@ -417,6 +435,9 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .restart_policy = policies[spec->restart_policy],
         .grace_ms = ms_of(spec->grace_seconds),
         .idle_connection_ms = idle_connection_ms_of(spec),
+        .resources = {.cpu_request_milli = milli_of(model_pod_cpu_request_milli(spec)),
+                      .cpu_limit_milli = milli_of(spec->size.cpu_limit_milli),
+                      .memory_limit_bytes = spec->size.memory_limit_bytes},
         .memory_request_bytes = model_pod_memory_request_bytes(spec),
         .active_ms_max = (uint64_t)spec->active_deadline_seconds * 1000,
     };

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "ingress_proxy/request_rates.h"
+#include "model/object/scale_decision.h"
 #include "network/on_demand.h"
 #include "podspec/devices.h"
 #include "podspec/pod_table.h"
@@ -23,16 +24,32 @@ struct pod_usages {
     struct api *api;
     struct wire_pod_usage *items;
     size_t count, capacity;
+    struct wire_pod_metric *gauges; /* The usage of each container. */
+    size_t gauges_count, gauges_capacity;
 };
 
-/* Adds the total usage of the pod's containers. */
+static void add_gauge(struct pod_usages *pod_usages, const char *pod_id, uint64_t hash,
+                      uint64_t value)
+{
+    MEM_GROW(pod_usages->gauges, pod_usages->gauges_count, pod_usages->gauges_capacity);
+    struct wire_pod_metric *gauge = &pod_usages->gauges[pod_usages->gauges_count++];
+    *gauge = (struct wire_pod_metric){.metric_hash = hash, .value_milli = value};
+    pod_id_parse(pod_id, gauge->pod_uid);
+}
+
+/* Adds the usage of each of the pod's containers, and their total. */
 static void add_pod(void *user, const struct pod_usage *usage)
 {
     struct pod_usages *pod_usages = user;
     uint64_t cpu_nano = 0, memory_bytes = 0;
     for (size_t i = 0; i < usage->containers_count; i++) {
-        cpu_nano += usage->containers[i].cpu_nano;
-        memory_bytes += usage->containers[i].memory_bytes;
+        const struct usage *own = &usage->containers[i];
+        cpu_nano += own->cpu_nano;
+        memory_bytes += own->memory_bytes;
+        add_gauge(pod_usages, usage->id, model_container_metric_hash(own->name, "cpu"),
+                  own->cpu_nano / 1000000);
+        add_gauge(pod_usages, usage->id, model_container_metric_hash(own->name, "memory"),
+                  own->memory_bytes >> 10);
     }
     MEM_GROW(pod_usages->items, pod_usages->count, pod_usages->capacity);
     struct wire_pod_usage *usage_item = &pod_usages->items[pod_usages->count++];
@@ -60,11 +77,14 @@ static void on_timer(uv_timer_t *timer)
     request_rates_add_up(&rates);
     const struct wire_usage usage = {.usages = pod_usages.items,
                                      .usages_count = pod_usages.count,
+                                     .metrics = pod_usages.gauges,
+                                     .metrics_count = pod_usages.gauges_count,
                                      .rates = rates.items,
                                      .rates_count = rates.count};
     if (pod_usages.count + rates.count > 0)
         agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
     mem_free(pod_usages.items);
+    mem_free(pod_usages.gauges);
     mem_free(rates.items);
     if (pod_usages.count > 0)
         scrapes_start(agent);

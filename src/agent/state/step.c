@@ -171,6 +171,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     case EFFECT_POD_START:
     case EFFECT_POD_STOP:
     case EFFECT_POD_UNTIL:
+    case EFFECT_POD_RESIZE:
     case EFFECT_TRACK:
     case EFFECT_SERVICES:
     case EFFECT_REPLICA_TASK:

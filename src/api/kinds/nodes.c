@@ -13,6 +13,7 @@
 #include "model/pod/huge_pages.h"
 #include "model/pod/qos.h"
 #include "model/units/quantity.h"
+#include "shoal/features.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
 
@@ -176,6 +177,15 @@ static json_t *node_info(const struct wire_member *record, const json_t *labels,
                      "containerRuntimeVersion", "shoal", "kubeProxyVersion", "");
 }
 
+/* The handler without a name is the default one. */
+static json_t *node_features(const struct wire_member *record)
+{
+    return json_pack("{s:{s:b}, s:[{s:s, s:{s:b, s:b}}]}", "features", "supplementalGroupsPolicy",
+                     1, "runtimeHandlers", "name", "", "features", "recursiveReadOnlyMounts",
+                     (int)record->has_recursive_read_only, "userNamespaces",
+                     (int)record->has_user_namespaces);
+}
+
 json_t *nodes_present(struct api *api, const struct core_member *member)
 {
     const struct wire_member *record = member->record;
@@ -195,6 +205,8 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
                   "conditions", conditions(api->host.core, member, now), "addresses", "type",
                   "InternalIP", "address", address_text, "type", "Hostname", "address",
                   present_text(record->name), "nodeInfo", node_info(record, labels, id));
+    if (record->schema >= CORE_FEATURE_CONFINEMENT)
+        (void)json_object_update_new(status, node_features(record));
     /* Prometheus finds a node's metrics at this port. */
     (void)json_object_set_new(
         status, "daemonEndpoints",

@@ -1,5 +1,6 @@
 /* Derives a pod's conditions from its assignment. */
 #include "base/bytes.h"
+#include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "model/encoding/json_field.h"
@@ -181,6 +182,39 @@ static struct bytes disruption_of(const struct wire_assignment *assignment)
                                                                                 : "");
 }
 
+static json_t *in_progress_condition(const struct wire_assignment *assignment)
+{
+    const wall_ms_t wall_ms = assignment->resize.changed_wall_ms;
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *status = &assignment->containers[i];
+        if (status->resize_error.size_bytes > 0)
+            return condition("PodResizeInProgress", true, wall_ms, "Error",
+                             json_sprintf("container %.*s: %.*s", (int)status->name.size_bytes,
+                                          (const char *)status->name.data,
+                                          (int)status->resize_error.size_bytes,
+                                          (const char *)status->resize_error.data));
+    }
+    return condition("PodResizeInProgress", true, wall_ms, NULL, NULL);
+}
+
+static void add_resize_conditions(const struct wire_assignment *assignment, json_t *conditions)
+{
+    const struct wire_resize *resize = &assignment->resize;
+    if (resize->shortage.size_bytes > 0)
+        (void)json_array_append_new(conditions,
+                                    condition("PodResizePending", true, resize->changed_wall_ms,
+                                              resize->is_infeasible ? "Infeasible" : "Deferred",
+                                              present_text(resize->shortage)));
+    if (resize->in_progress)
+        (void)json_array_append_new(conditions, in_progress_condition(assignment));
+}
+
+json_t *pod_observed_generation(const struct wire_assignment *assignment)
+{
+    return json_integer(
+        (json_int_t)min_u64(max_u64(assignment->observed_generation, 1), INT64_MAX));
+}
+
 json_t *pod_conditions(const struct wire_assignment *assignment, const json_t *spec)
 {
     if (assignment->node == 0)
@@ -205,5 +239,10 @@ json_t *pod_conditions(const struct wire_assignment *assignment, const json_t *s
                                     condition("DisruptionTarget", true, wall_ms, json_text(reason),
                                               present_text(assignment->message)));
     }
+    if (!pod_has_ended(assignment))
+        add_resize_conditions(assignment, conditions);
+    json_auto_t *generation = pod_observed_generation(assignment);
+    JSON_ARRAY_FOREACH (item, conditions)
+        (void)json_object_set(item, "observedGeneration", generation);
     return conditions;
 }

@@ -145,13 +145,16 @@ static json_int_t restart_count(const struct wire_assignment *assignment,
     return count < INT32_MAX ? count : INT32_MAX;
 }
 
-static void add_container(const struct wire_assignment *assignment,
+/* `index` counts init containers first. `node` may be NULL. */
+static void add_container(const struct wire_assignment *assignment, size_t index,
                           const struct wire_container_status *reported, const json_t *spec,
-                          json_t *lists)
+                          const struct wire_member *node, json_t *lists)
 {
     const struct wire_container_status shown = as_shown(assignment, *reported, spec),
                                        *status = &shown;
-    const char *image = field_text(model_pod_container(spec, status->name), "image");
+    const struct wire_resize *resize = &assignment->resize;
+    const json_t *container = model_pod_container(spec, status->name);
+    const char *image = field_text(container, "image");
     json_auto_t *digest = present_text(status->image_id);
     json_t *image_id = model_image_id(image, json_text(digest));
     json_t *json = json_pack(
@@ -159,6 +162,8 @@ static void add_container(const struct wire_assignment *assignment,
         (int)pod_container_is_done(status, spec), "restartCount", restart_count(assignment, status),
         "image", image, "imageID", image_id, "state", container_state(assignment, status, spec),
         "started", status->state == WIRE_CONTAINER_STATE_RUNNING);
+    container_details_add(status, index < resize->sizes_count ? &resize->sizes[index] : NULL,
+                          container, node, json);
     if (status->devices.size_bytes > 0)
         (void)json_object_set_new(json, "allocatedResourcesStatus",
                                   devices_status(status->devices));
@@ -177,20 +182,21 @@ static void add_container(const struct wire_assignment *assignment,
 /* Adds each container's status to its list. Containers without a status yet are shown as waiting,
  * with the pod's reason. */
 static void add_containers(const struct wire_assignment *assignment, const json_t *spec,
-                           json_t *json)
+                           const struct wire_member *node, json_t *json)
 {
-    for (size_t i = 0; i < assignment->containers_count; i++)
-        add_container(assignment, &assignment->containers[i], spec, json);
-    for (int init = 0; init < 2 && assignment->containers_count == 0; init++)
+    size_t index = 0;
+    for (; index < assignment->containers_count; index++)
+        add_container(assignment, index, &assignment->containers[index], spec, node, json);
+    for (int init = 1; init >= 0 && assignment->containers_count == 0; init--)
         JSON_ARRAY_FOREACH (container,
                             json_object_get(spec, init ? "initContainers" : "containers"))
-            add_container(assignment,
+            add_container(assignment, index++,
                           &(struct wire_container_status){
                               .name = bytes_of_string(field_text(container, "name")),
                               .init = init == 1,
                               .reason = assignment->reason,
                               .message = assignment->message},
-                          spec, json);
+                          spec, node, json);
 }
 
 /* ---- Pod status */
@@ -226,18 +232,21 @@ json_t *pod_status(struct api *api, const struct wire_assignment *assignment, co
                                          [WIRE_POD_PHASE_SUCCEEDED] = "Succeeded",
                                          [WIRE_POD_PHASE_FAILED] = "Failed"};
     struct core_member node;
+    const bool has_node =
+        assignment->node != 0 && core_member(api->host.core, assignment->node, &node);
     const size_t phase = assignment->phase;
     json_t *json = json_pack("{s:s, s:o}", "phase",
                              phase < sizeof(phases) / sizeof(phases[0]) ? phases[phase] : "Unknown",
                              "conditions", pod_conditions(assignment, spec));
     if (assignment->node != 0) {
-        add_containers(assignment, spec, json);
+        add_containers(assignment, spec, has_node ? node.record : NULL, json);
+        (void)json_object_set_new(json, "observedGeneration", pod_observed_generation(assignment));
         field_set_time(json, "startTime", assignment->created_wall_ms);
     }
     (void)json_object_set_new(json, "qosClass", json_string(model_qos_class(spec)));
     if (assignment->ip.size_bytes == 16)
         add_ip(json, "podIP", "podIPs", assignment->ip.data);
-    if (assignment->node != 0 && core_member(api->host.core, assignment->node, &node))
+    if (has_node)
         add_ip(json, "hostIP", "hostIPs", node.record->address.ip);
     if (repeats_an_exit(assignment))
         return json;

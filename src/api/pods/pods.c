@@ -130,11 +130,11 @@ static json_t *from_template(struct pod_listing *listing, const struct wire_assi
     json_t *revision = template != NULL ? revision_json(assignment->seq)
                                         : revision_of_variant(assignment->seq, assignment->seq);
     template = template != NULL ? template : template_of_assignment(assignment);
-    json_t *metadata =
-        json_pack("{s:o, s:s, s:s, s:o, s:o, s:O*}", "name", name, "namespace", key->namespace_name,
-                  "uid", pods_uid(assignment, key->kind, uid), "resourceVersion", revision,
-                  "creationTimestamp", present_time(assignment->created_wall_ms), "ownerReferences",
-                  kind->standalone ? NULL : json_object_get(cached, "owners"));
+    json_t *metadata = json_pack("{s:o, s:s, s:s, s:o, s:i, s:o, s:O*}", "name", name, "namespace",
+                                 key->namespace_name, "uid", pods_uid(assignment, key->kind, uid),
+                                 "resourceVersion", revision, "generation", 1, "creationTimestamp",
+                                 present_time(assignment->created_wall_ms), "ownerReferences",
+                                 kind->standalone ? NULL : json_object_get(cached, "owners"));
     (void)json_object_update(metadata, json_object_get(template, "metadata"));
     /* Shallow copies; all pods share the contents. */
     (void)json_object_set_new(metadata, "annotations",
@@ -251,6 +251,11 @@ static void complete_metadata(const struct pod_parts *parts, const struct wire_a
     if (is_of_workload || object == NULL || parts->is_deleted ||
         model_deletion_of(object->body).marked)
         add_deletion(state, metadata);
+    /* As in Kubernetes, a deletion starts a generation. The store counts only one that it marks. */
+    if ((parts->is_deleted || json_object_get(metadata, "deletionTimestamp") != NULL) &&
+        (is_of_workload || object == NULL || !model_deletion_of(object->body).marked))
+        (void)json_object_set_new(metadata, "generation",
+                                  json_integer(field_number(metadata, "generation", 1) + 1));
     if (kind != NULL && is_of_workload)
         add_slot(state, kind, metadata);
     else if (is_of_workload)

@@ -24,7 +24,7 @@ static size_t reported_length(const char *path)
         return strlen(path);
     for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++) {
         const char *found = strstr(path, maps[i]);
-        if (found != NULL)
+        if (found != NULL && !string_has_prefix(found, ".annotations[container.apparmor."))
             return (size_t)(found - path) + strlen(maps[i]) - 1;
     }
     return strlen(path);

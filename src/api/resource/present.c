@@ -14,6 +14,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/implied.h"
 #include "model/object/owner.h"
+#include "model/pod/mirror.h"
 #include "model/units/timestamp.h"
 #include "model/validation/status.h"
 #include "shoal/quarantine.h"
@@ -83,6 +84,13 @@ static bool shows_generation(const struct model_kind_info *kind)
            strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0;
 }
 
+static uint64_t shown_generation(const struct core_object *object,
+                                 const struct model_kind_info *kind)
+{
+    return kind->standalone ? model_pod_generation(object->body, object->generation)
+                            : object->generation;
+}
+
 json_t *present_object(struct api *api, const struct core_object *object,
                        const struct model_kind_info *kind)
 {
@@ -102,7 +110,7 @@ json_t *present_object(struct api *api, const struct core_object *object,
     (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
     if (shows_generation(kind))
         (void)json_object_set_new(metadata, "generation",
-                                  json_integer((json_int_t)object->generation));
+                                  json_integer((json_int_t)shown_generation(object, kind)));
     if (json_object_get(metadata, "deletionTimestamp") != NULL && !kind->defines_namespace &&
         !kind->defines_resource)
         (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(0));
@@ -193,7 +201,7 @@ struct bytes present_head(struct api *api, const struct core_object *object,
     buf_printf(text, ",\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\"",
                model_uid_format(object->uid, uid), core_revision(api->host.core, object));
     if (shows_generation(kind))
-        buf_printf(text, ",\"generation\":%" PRIu64, (uint64_t)object->generation);
+        buf_printf(text, ",\"generation\":%" PRIu64, shown_generation(object, kind));
     buf_printf(text, ",\"creationTimestamp\":\"%s\"",
                timestamp_format(object->created_wall_ms, created));
     return (struct bytes){body.data + head_bytes, body.size_bytes - head_bytes};

@@ -16,7 +16,7 @@
 static const struct strategy strategies[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.write_generated = pods_write, .choose = pod_choose},
     [MODEL_KIND_DAEMONSET] = {.finish = daemonset_count_templates},
-    [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.choose = autoscaler_choose},
+    [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.choose = autoscaler_choose, .admit = autoscaler_admit},
     [MODEL_KIND_REPLICASET] = {.admit = escalation_allows_pinned_images},
     [MODEL_KIND_CONTROLLERREVISION] = {.admit = escalation_allows_pinned_images},
     [MODEL_KIND_JOB] = {.choose = job_choose, .admit = job_admit},

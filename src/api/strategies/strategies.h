@@ -80,4 +80,7 @@ bool job_choose(struct api_request *request, const struct resource_path *path, j
 /* The `admit` hook of Jobs and CronJobs. Rejects the fields that an older agent would ignore. */
 bool job_admit(struct api_request *request, const struct model_object *object);
 
+/* ---- autoscalers.c */
+bool autoscaler_admit(struct api_request *request, const struct model_object *object);
+
 #endif

@@ -14,6 +14,9 @@ void namespace_finalize_handle(struct api_request *request, const struct resourc
 /* ---- plan.c */
 void plan_handle(struct api_request *request, const struct resource_path *path);
 
+/* ---- resize.c */
+void resize_handle(struct api_request *request, const struct resource_path *path);
+
 /* ---- scale.c */
 void scale_handle(struct api_request *request, const struct resource_path *path);
 

@@ -320,6 +320,9 @@ static bool nodes_support(struct api_request *request, const char *key, struct b
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_templates, "Swarm's templates"},
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_unsafe_sysctls, "unsafe sysctls"},
         {CORE_FEATURE_DOCKER_DEFAULTS, model_has_devices, "devices"},
+        {CORE_FEATURE_POD_SIZES, model_has_pod_resources, "pod-level resources"},
+        {CORE_FEATURE_CONFINEMENT, model_has_confinement,
+         "appArmorProfile, recursiveReadOnly and supplementalGroupsPolicy"},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         if (core_all_support(request->api->host.core, settings[i].feature) ||
@@ -372,6 +375,9 @@ bool admission_allows_usage(struct api_request *request, const char *key,
     if (info->namespaced &&
         (!limitranges_allow(request, object) || !quotas_allow(request, key, object)))
         return false;
+    /* A resize gives a pod no privilege, so an autoscaler needs none of those that the pod has. */
+    if (write_is_resize(request))
+        return hash_is_unique(request, info, key, after);
     if (!exposure_allows(request, key, object) || !huge_pages_allow(request, info, after))
         return false;
     if (info->jobs != NULL)

@@ -128,7 +128,6 @@ static bool validate_update(struct write *write)
     struct api_request *request = write->request;
     const struct model_kind_info *kind = model_kind_info(write->object.key.kind);
     struct core_object current;
-    struct model_issues issues = {.items = NULL};
     if (write->core_request.verb == CORE_CREATE ||
         !core_raw_object(request->api->host.core, write->key, &current))
         return true;
@@ -146,11 +145,8 @@ static bool validate_update(struct write *write)
     char *text = opened != NULL ? model_dump_generated(opened, &current.body.size_bytes) : NULL;
     if (text != NULL)
         current.body.data = (const uint8_t *)text;
-    bool allowed = model_check_update(current.body, write->core_request.body, &issues) == 0;
+    const bool allowed = write_may_update(request, current.body, write->core_request.body);
     mem_free(text);
-    if (!allowed)
-        respond_issues(request, 422, "Invalid", &issues);
-    model_issues_fini(&issues);
     return allowed;
 }
 

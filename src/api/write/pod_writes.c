@@ -62,16 +62,11 @@ static bool spec_update_is_allowed(struct api_request *request, const char *key,
                                    struct bytes before, const struct model_object *after)
 {
     const struct bytes body = {(const uint8_t *)after->canonical, after->size_bytes};
-    struct model_issues issues = {.items = NULL};
     if (slice_equal(slice_member(before, "spec"), slice_member(body, "spec")) &&
         slice_equal(slice_member(slice_from_member(before, "metadata"), "annotations"),
                     slice_member(slice_from_member(body, "metadata"), "annotations")))
         return true;
-    const bool is_valid = model_check_update(before, body, &issues) == 0;
-    if (!is_valid)
-        respond_issues(request, 422, "Invalid", &issues);
-    model_issues_fini(&issues);
-    return is_valid && admission_allows_usage(request, key, after);
+    return write_may_update(request, before, body) && admission_allows_usage(request, key, after);
 }
 
 static bool has_no_retries(struct bytes workload)
@@ -96,6 +91,10 @@ static bool build_update(struct api_request *request, const struct model_object 
         problem = "spec: Forbidden: only the metadata of a workload's pod can be changed, and the "
                   "images of an active one that stays in a workload other than a Job; change the "
                   "workload's template instead";
+    else if (write_is_resize(request) &&
+             (!target->has_started || (target->is_stored && target->node == 0)))
+        problem = "spec: Forbidden: a workload's pod is placed by its template, and cannot be "
+                  "resized until it has a node; change the workload's template instead";
     else if (update == MODEL_MIRROR_RELEASED && kind->name_label != NULL)
         problem = "metadata: Forbidden: the pod cannot leave its workload, which needs its name; "
                   "keep the labels that the workload selects";

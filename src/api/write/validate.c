@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "field_validation.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/sizes.h"
 #include "strategies/namespace_lifecycle.h"
 #include "strategies/strategies.h"
 #include "write.h"
@@ -66,6 +67,22 @@ bool write_matches_url(const struct write *write, const json_t *json)
                     "the body contains %.80s %.80s/%.260s, which does not match the URL", kind,
                     namespace_name, name);
     return false;
+}
+
+bool write_is_resize(const struct api_request *request)
+{
+    return strcmp(request->url.subresource, "resize") == 0;
+}
+
+bool write_may_update(struct api_request *request, struct bytes before, struct bytes after)
+{
+    struct model_issues issues = {.items = NULL};
+    const bool is_valid = (write_is_resize(request) ? model_check_resize : model_check_update)(
+                              before, after, &issues) == 0;
+    if (!is_valid)
+        respond_issues(request, 422, "Invalid", &issues);
+    model_issues_fini(&issues);
+    return is_valid;
 }
 
 static void note_name(struct api_request *request, const json_t *json)

@@ -35,6 +35,10 @@ void write_complete(const struct write *write, json_t *json);
 bool write_matches_url(const struct write *write, const json_t *json);
 /* A stage that applies defaults to a copy of `document`, validates it, and sets `object`. */
 bool write_validate(struct write *write);
+bool write_is_resize(
+    const struct api_request *request); /* It is for the subresource pods/resize. */
+/* Checks that the request may replace `before` with `after`. Responds and returns false if not. */
+bool write_may_update(struct api_request *request, struct bytes before, struct bytes after);
 
 /* ---- pipeline.c. These end a stage: they select the stages that store `document`. */
 bool write_document(struct write *write);

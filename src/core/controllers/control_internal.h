@@ -202,9 +202,10 @@ struct control_workload {
     bool is_mirror;           /* The object is a Pod that mirrors a pod of another workload. */
     enum model_pod_hold hold; /* What a Pod waits for before it may be scheduled. */
     bool terminating;         /* As in `spec`, which may have left the cache. */
-    bool orphans;     /* The workload is being deleted, and its pods become standalone Pods. */
-    bool has_ended;   /* The Pod has a final phase, and never runs again. */
-    bool adopts_none; /* It had no adopted objects when they were last counted. */
+    bool orphans;         /* The workload is being deleted, and its pods become standalone Pods. */
+    bool has_ended;       /* The Pod has a final phase, and never runs again. */
+    bool awaits_capacity; /* The resize of a local pod is deferred. */
+    bool adopts_none;     /* It had no adopted objects when they were last counted. */
     struct pending_pod *pending;          /* NULL unless the object is a mirror without a node. */
     struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
     uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
@@ -277,6 +278,7 @@ struct control_pod {
     bool changes_images;      /* Its containers are stopping, and will start with other images. */
     /* When this node next tries to bind the pod's mirror; 0 until that is found necessary. */
     boot_ms_t bind_boot_ms;
+    uint64_t followed_hlc; /* The version of its Pod object that `resize_follow` last saw, or 0. */
     /* The cached state of the readiness gates (pods/readiness.c). */
     enum { GATES_UNKNOWN, GATES_OPEN, GATES_CLOSED } gates;
 };
@@ -612,8 +614,8 @@ uint64_t workloads_unsettled_slots(const struct control *control);
  * rules. */
 void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms);
 void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms);
-/* Schedules the workloads that have a vacant slot, and those that have both local pods and pending
- * work. */
+/* Schedules the workloads that have a vacant slot or a deferred resize, and those that have both
+ * local pods and pending work. */
 void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
 /* Returns true if an assignment in `state` no longer occupies its slot. */
 bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state);

@@ -200,6 +200,15 @@ void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16]
     effect->body = copy(effects, body);
 }
 
+void effects_pod_resize(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
+                        struct bytes body)
+{
+    struct effect *effect = append(effects, EFFECT_POD_RESIZE);
+    memcpy(effect->pod_uid, pod_uid, sizeof(effect->pod_uid));
+    effect->key = copy_text(effects, key);
+    effect->body = copy(effects, body);
+}
+
 void effects_pod_stop(struct effects *effects, const uint8_t pod_uid[static 16], uint64_t grace_ms,
                       const char *reason)
 {

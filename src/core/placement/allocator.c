@@ -201,6 +201,43 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
     return true;
 }
 
+/* Returns true if `entry` cannot grow to the amounts of `wanted` beside those of `others`. */
+static bool cannot_grow(const struct place_allocator *allocator, const struct place_entry *entry,
+                        const struct wire_resources *wanted, const struct wire_resources *others,
+                        char *reason)
+{
+    const struct wire_resources *capacity = &allocator->capacity;
+    return (wanted->cpu_milli > entry->cpu_milli &&
+            is_short_of("cpu", AMOUNT_MILLI, wanted->cpu_milli, others->cpu_milli,
+                        capacity->cpu_milli, reason)) ||
+           (wanted->memory_bytes > entry->memory_bytes &&
+            is_short_of("memory", AMOUNT_BYTES, wanted->memory_bytes, others->memory_bytes,
+                        capacity->memory_bytes, reason));
+}
+
+enum place_resize place_allocator_resize(struct place_allocator *allocator,
+                                         const uint8_t pod_uid[static 16], uint64_t cpu_milli,
+                                         uint64_t memory_bytes,
+                                         char reason[static PLACE_REASON_BYTES])
+{
+    struct place_entry *entry = find(allocator, pod_uid);
+    ASSERT(entry != NULL);
+    const struct wire_resources wanted = {.cpu_milli = cpu_milli, .memory_bytes = memory_bytes};
+    const struct wire_resources others = {.cpu_milli = allocator->cpu_milli - entry->cpu_milli,
+                                          .memory_bytes =
+                                              allocator->memory_bytes - entry->memory_bytes};
+    reason[0] = '\0';
+    if (cannot_grow(allocator, entry, &wanted, &(struct wire_resources){.pods = 0}, reason))
+        return PLACE_RESIZE_INFEASIBLE;
+    if (cannot_grow(allocator, entry, &wanted, &others, reason))
+        return PLACE_RESIZE_DEFERRED;
+    entry->cpu_milli = cpu_milli;
+    entry->memory_bytes = memory_bytes;
+    allocator->cpu_milli = others.cpu_milli + cpu_milli;
+    allocator->memory_bytes = others.memory_bytes + memory_bytes;
+    return PLACE_RESIZED;
+}
+
 void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16])
 {
     struct place_entry *entry = find(allocator, pod_uid);

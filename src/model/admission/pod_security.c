@@ -9,9 +9,12 @@
 #include "model/admission/grants.h"
 #include "model/admission/pod_settings.h"
 #include "model/decode/priority.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/volume_type.h"
+#include "pod/app_armor.h"
 #include "pod_security.h"
 #include "validation/checker.h"
 
@@ -345,7 +348,7 @@ static const json_t *pod_annotation(const json_t *pod, const char *key)
 /* Checks the annotations with which older manifests select an AppArmor profile. */
 static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
 {
-    static const char prefix[] = "container.apparmor.security.beta.kubernetes.io/";
+    static const char prefix[] = MODEL_APP_ARMOR_PREFIX;
     const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
     json_t *annotations = json_object_get(json_object_get(pod, "metadata"), "annotations");
     JSON_OBJECT_FOREACH (key, value, annotations) {
@@ -469,6 +472,37 @@ bool model_has_devices(struct bytes canonical)
 {
     json_auto_t *root = slice_parse_hollow(canonical, true);
     return has_device_volume(json_object_get(pod_of(root), "spec"));
+}
+
+bool model_has_pod_resources(struct bytes canonical)
+{
+    json_auto_t *root = slice_parse_hollow(canonical, true);
+    return json_object_get(json_object_get(pod_of(root), "spec"), "resources") != NULL;
+}
+
+static bool has_confining_annotation(struct bytes canonical)
+{
+    if (!model_json_contains(canonical, "\"" MODEL_APP_ARMOR_PREFIX, 1))
+        return false;
+    json_auto_t *root = slice_parse_hollow(canonical, true);
+    JSON_OBJECT_FOREACH (key, value, field_at(pod_of(root), "metadata.annotations"))
+        if (string_has_prefix(key, MODEL_APP_ARMOR_PREFIX) && json_string_length(value) > 0 &&
+            strcmp(json_string_value(value), "unconfined") != 0)
+            return true;
+    return false;
+}
+
+bool model_has_confinement(struct bytes canonical)
+{
+    /* Quotes inside of strings are escaped, and keys are sorted. */
+    static const char *const fields[] = {
+        "\"appArmorProfile\":{\"localhostProfile\"",
+        "\"appArmorProfile\":{\"type\":\"RuntimeDefault\"", "\"recursiveReadOnly\":\"Enabled\"",
+        "\"recursiveReadOnly\":\"IfPossible\"", "\"supplementalGroupsPolicy\":\"Strict\""};
+    for (size_t i = 0; i < MODEL_COUNT(fields) && canonical.size_bytes > 0; i++)
+        if (model_json_contains(canonical, fields[i], 1))
+            return true;
+    return canonical.size_bytes > 0 && has_confining_annotation(canonical);
 }
 
 bool model_has_unsafe_sysctls(struct bytes canonical)

@@ -227,6 +227,8 @@ static json_t *mentioned_resources(const json_t *pod_spec)
     static const char *const lists[] = {"initContainers", "containers"};
     json_t *names = json_object();
     (void)json_object_update(names, json_object_get(pod_spec, "overhead"));
+    (void)json_object_update(names, field_at(pod_spec, "resources.requests"));
+    (void)json_object_update(names, field_at(pod_spec, "resources.limits"));
     for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
         JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[l])) {
             const json_t *resources = json_object_get(container, "resources");

@@ -4,6 +4,8 @@
 
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/sizes.h"
 #include "model/pod/status.h"
 #include "validation/formats.h"
 
@@ -41,8 +43,8 @@ static uint64_t add(uint64_t a, uint64_t b)
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
-uint64_t model_pod_amount(const json_t *pod_spec, const char *list, const char *resource,
-                          const char **ret_unset)
+uint64_t model_containers_amount(const json_t *pod_spec, const char *list, const char *resource,
+                                 const char **ret_unset)
 {
     static const char *const lists[] = {"initContainers", "containers"};
     uint64_t together = 0, most = 0;
@@ -60,4 +62,52 @@ uint64_t model_pod_amount(const json_t *pod_spec, const char *list, const char *
         }
     }
     return together > most ? together : most;
+}
+
+static bool is_requested_by_container(const json_t *pod_spec, const char *resource)
+{
+    static const char *const lists[] = {"initContainers", "containers"};
+    uint64_t milli = 0;
+    for (size_t l = 0; l < 2; l++)
+        JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[l]))
+            if (model_container_amount(container, "requests", resource, &milli))
+                return true;
+    return false;
+}
+
+bool model_pod_level_amount(const json_t *pod_spec, const char *list, const char *resource,
+                            uint64_t *ret_milli)
+{
+    const json_t *resources = json_object_get(pod_spec, "resources");
+    const char *unset = NULL;
+    const bool is_default = strcmp(list, "requests") == 0 &&
+                            json_object_get(resources, "limits") != NULL &&
+                            json_object_get(json_object_get(resources, list), resource) == NULL &&
+                            (strcmp(resource, "cpu") == 0 || strcmp(resource, "memory") == 0);
+    if (!is_default || !is_requested_by_container(pod_spec, resource))
+        return model_container_amount(pod_spec, list, resource, ret_milli);
+    *ret_milli = model_containers_amount(pod_spec, list, resource, &unset);
+    return true;
+}
+
+struct container_size model_pod_level_size(const json_t *pod_spec)
+{
+    struct container_size size = model_container_size(pod_spec);
+    uint64_t milli = 0;
+    if (field_at(pod_spec, "resources.requests.cpu") == NULL)
+        (void)model_pod_level_amount(pod_spec, "requests", "cpu", &size.cpu_request_milli);
+    if (field_at(pod_spec, "resources.requests.memory") == NULL &&
+        model_pod_level_amount(pod_spec, "requests", "memory", &milli))
+        size.memory_request_bytes = milli / 1000;
+    return size;
+}
+
+uint64_t model_pod_amount(const json_t *pod_spec, const char *list, const char *resource,
+                          const char **ret_unset)
+{
+    uint64_t milli = 0;
+    *ret_unset = NULL;
+    return model_pod_level_amount(pod_spec, list, resource, &milli)
+               ? milli
+               : model_containers_amount(pod_spec, list, resource, ret_unset);
 }

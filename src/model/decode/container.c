@@ -6,7 +6,9 @@
 #include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "base/percent.h"
+#include "model/encoding/json_field.h"
 #include "model/pod/status.h"
+#include "pod/app_armor.h"
 #include "validation/formats.h"
 #include "value_sources.h"
 
@@ -102,6 +104,7 @@ static void decode_mounts(struct model_decoder *decoder,
                           const struct model_container_context *context, const json_t *json,
                           struct model_container *container)
 {
+    static const char *const recursions[] = {"Disabled", "IfPossible", "Enabled", NULL};
     const json_t *list = model_decode_list(decoder, json, "volumeMounts");
     size_t count = json_array_size(list);
     struct model_mount *mounts = MODEL_ARENA_ARRAY(&decoder->arena, struct model_mount, count);
@@ -118,6 +121,8 @@ static void decode_mounts(struct model_decoder *decoder,
             .path = decode_mount_path(decoder, item),
             .sub_path = model_decode_text(decoder, item, "subPath"),
             .read_only = model_decode_boolean(decoder, item, "readOnly", false),
+            .recursion = (enum model_recursion)model_decode_choice(
+                decoder, item, "recursiveReadOnly", recursions, 0),
             .is_shared =
                 strcmp(model_decode_text(decoder, item, "mountPropagation"), "Bidirectional") == 0};
         if (json_object_get(item, "subPathExpr") != NULL) {
@@ -150,6 +155,14 @@ static void decode_resources(struct model_decoder *decoder, json_t *json,
             ? model_decode_whole(decoder, requests, "ephemeral-storage")
             : resources->ephemeral_limit_bytes;
     resources->extended = model_decode_extended(decoder, limits, &resources->extended_count);
+}
+
+/* Version 0.2.0 has stored resizePolicy without validating it. */
+static bool restarts_for(const json_t *container, const char *resource)
+{
+    const json_t *policy =
+        field_find(json_object_get(container, "resizePolicy"), "resourceName", resource);
+    return strcmp(field_text(policy, "restartPolicy"), "RestartContainer") == 0;
 }
 
 /* --- security --- */
@@ -190,6 +203,15 @@ static void decode_security(struct model_decoder *decoder, const json_t *pod, co
         .seccomp_profile = model_decode_text(decoder, seccomp, "localhostProfile"),
         .capabilities_add = decode_strings(decoder, capabilities, "add"),
         .capabilities_drop = decode_strings(decoder, capabilities, "drop")};
+}
+
+static void decode_app_armor(struct model_decoder *decoder, const json_t *pod, const json_t *json,
+                             struct model_security *security)
+{
+    const struct model_app_armor profile = model_app_armor_of(pod, json);
+    security->has_app_armor = profile.is_confined;
+    security->app_armor_profile =
+        model_arena_text(&decoder->arena, profile.name, strlen(profile.name));
 }
 
 /* --- probes and hooks --- */
@@ -340,6 +362,8 @@ void model_decode_container(struct model_decoder *decoder,
         .stop_signal = model_decode_text(decoder, model_decode_object(decoder, json, "lifecycle"),
                                          "stopSignal"),
         .sidecar = model_container_is_sidecar(json),
+        .restarts_for_cpu = restarts_for(json, "cpu"),
+        .restarts_for_memory = restarts_for(json, "memory"),
         .input = model_decode_boolean(decoder, json, "stdin", false),
         .input_once = model_decode_boolean(decoder, json, "stdinOnce", false),
         .terminal = model_decode_boolean(decoder, json, "tty", false),
@@ -355,6 +379,7 @@ void model_decode_container(struct model_decoder *decoder,
     decode_mounts(decoder, context, json, &container);
     decode_resources(decoder, json, &container.resources);
     decode_security(decoder, context->pod_security, json, &container.security);
+    decode_app_armor(decoder, context->pod, json, &container.security);
     decode_probe(decoder, json, "startupProbe", &container, &container.startup);
     decode_probe(decoder, json, "readinessProbe", &container, &container.readiness);
     decode_probe(decoder, json, "livenessProbe", &container, &container.liveness);

@@ -7,6 +7,7 @@
 
 /* Pod-level settings that apply to every container. */
 struct model_container_context {
+    const json_t *pod;          /* The Pod or template. */
     const json_t *pod_security; /* May be NULL. */
     const struct model_volume *volumes;
     size_t volumes_count;

@@ -1,5 +1,8 @@
 #include "model/decode/pod.h"
 
+#include <string.h>
+
+#include "admission/resource_amounts.h"
 #include "container.h"
 #include "decoder.h"
 #include "model/encoding/json_field.h"
@@ -52,6 +55,8 @@ static void decode_groups(struct model_decoder *decoder, const json_t *security,
     }
     pod->supplemental_groups = groups;
     pod->supplemental_groups_count = count;
+    pod->has_strict_groups =
+        strcmp(model_decode_text(decoder, security, "supplementalGroupsPolicy"), "Strict") == 0;
 }
 
 /* Returns one line "IP<tab>name<tab>name" per alias, as the kubelet writes them. */
@@ -111,14 +116,17 @@ static void decode_pull_secrets(struct model_decoder *decoder, const json_t *spe
     pod->pull_secrets = (struct model_strings){.items = names, .count = count};
 }
 
-static void decode_spec(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
+static void decode_spec(struct model_decoder *decoder, const json_t *template,
+                        struct model_pod *pod)
 {
+    const json_t *spec = json_object_get(template, "spec");
     const json_t *security = model_decode_object(decoder, spec, "securityContext");
     decode_volumes(decoder, spec, pod);
     decode_groups(decoder, security, pod);
     pod->fs_group =
         model_decode_integer(decoder, security, "fsGroup", MODEL_ID_NONE, 0, MODEL_ID_MAX);
     decode_pull_secrets(decoder, spec, pod);
+    pod->size = model_pod_level_size(spec);
     pod->sysctls = model_decode_named_values(decoder, security, "sysctls", &pod->sysctls_count);
     pod->host_pid = model_decode_boolean(decoder, spec, "hostPID", false);
     pod->host_ipc = model_decode_boolean(decoder, spec, "hostIPC", false);
@@ -127,7 +135,8 @@ static void decode_spec(struct model_decoder *decoder, const json_t *spec, struc
     pod->hosts = decode_host_aliases(decoder, spec);
     pod->host_network = model_decode_boolean(decoder, spec, "hostNetwork", false);
     decode_dns(decoder, spec, pod);
-    struct model_container_context context = {.pod_security = security,
+    struct model_container_context context = {.pod = template,
+                                              .pod_security = security,
                                               .volumes = pod->volumes,
                                               .volumes_count = pod->volumes_count,
                                               .host_network = pod->host_network};
@@ -171,7 +180,7 @@ int model_pod_decode(struct bytes canonical, struct model_pod *ret_pod, struct e
         .labels = model_decode_pairs(&decoder, meta, "labels"),
         .annotations = model_decode_pairs(&decoder, meta, "annotations")};
     model_claim_templates_complete(model_claim_templates(root), json_object_get(template, "spec"));
-    decode_spec(&decoder, json_object_get(template, "spec"), &pod);
+    decode_spec(&decoder, template, &pod);
     /* A StatefulSet's pods get DNS names under its Service. */
     if (pod.subdomain[0] == '\0')
         pod.subdomain = model_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admission/pod_security.h"
+#include "admission/resource_amounts.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -173,6 +174,10 @@ static struct model_requests pod_requests(struct model_decoder *decoder, const j
     }
     combine_requests(decoder, &total, &sidecars, true);
     combine_requests(decoder, &total, &largest, false);
+    const struct container_size own =
+        model_pod_level_size(pod_spec); /* It covers the containers. */
+    total.cpu_milli = combine(total.cpu_milli, own.cpu_request_milli, false);
+    total.memory_bytes = combine(total.memory_bytes, own.memory_request_bytes, false);
     json_t *amounts = model_decode_object(decoder, pod_spec, "overhead");
     const struct model_requests overhead = {
         .cpu_milli = model_decode_cpu(decoder, amounts, "cpu"),

@@ -106,7 +106,8 @@ bool model_scale_target_is_custom(const json_t *reference)
 
 json_t *model_metric_source(const json_t *metric)
 {
-    static const char *const members[] = {"resource", "object", "pods", "external"};
+    static const char *const members[] = {"resource", "object", "pods", "external",
+                                          "containerResource"};
     json_t *source = NULL;
     for (size_t i = 0; i < sizeof(members) / sizeof(members[0]) && source == NULL; i++)
         source = json_object_get(metric, members[i]);
@@ -124,5 +125,11 @@ bool model_metric_needs_adapter(const json_t *metric)
         (info == &model_kind_ingress || info == &model_kind_service) &&
         (strcmp(name, MODEL_METRIC_REQUESTS) == 0 || strcmp(name, MODEL_METRIC_CONCURRENCY) == 0) &&
         field_at(object, "metric.selector") == NULL;
-    return json_object_get(metric, "resource") == NULL && !counts_requests;
+    return json_object_get(metric, "resource") == NULL &&
+           json_object_get(metric, "containerResource") == NULL && !counts_requests;
+}
+
+uint64_t model_container_metric_hash(const char *container, const char *resource)
+{
+    return hash64(container, strlen(container), hash64(resource, strlen(resource), 0));
 }

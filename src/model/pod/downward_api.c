@@ -59,16 +59,18 @@ static uint64_t huge_bytes_of(const struct model_container_resources *resources,
     return 0;
 }
 
-static uint64_t amount_of(const struct model_value *value,
-                          const struct model_container_resources *resources,
+static uint64_t amount_of(const struct model_value *value, const struct model_pod *pod,
+                          const struct model_container *container,
                           const struct model_pod_facts *facts)
 {
+    const struct model_container_resources *resources = &container->resources;
+    const struct container_size size = model_effective_size(pod, container);
     const struct {
         uint64_t own, node; /* A missing limit defaults to the node's allocatable amount. */
     } amounts[] = {
-        [MODEL_AMOUNT_CPU_LIMIT] = {resources->cpu_limit_milli, facts->cpu_milli},
+        [MODEL_AMOUNT_CPU_LIMIT] = {size.cpu_limit_milli, facts->cpu_milli},
         [MODEL_AMOUNT_CPU_REQUEST] = {resources->cpu_request_milli, 0},
-        [MODEL_AMOUNT_MEMORY_LIMIT] = {resources->memory_limit_bytes, facts->memory_bytes},
+        [MODEL_AMOUNT_MEMORY_LIMIT] = {size.memory_limit_bytes, facts->memory_bytes},
         [MODEL_AMOUNT_MEMORY_REQUEST] = {resources->memory_request_bytes, 0},
         [MODEL_AMOUNT_EPHEMERAL_LIMIT] = {resources->ephemeral_limit_bytes, facts->ephemeral_bytes},
         [MODEL_AMOUNT_EPHEMERAL_REQUEST] = {resources->ephemeral_request_bytes, 0},
@@ -80,12 +82,12 @@ static uint64_t amount_of(const struct model_value *value,
 
 /* Appends the amount divided by the divisor, rounded up as in Kubernetes. */
 static void append_amount(struct buf *text, const struct model_value *value,
-                          const struct model_container *container,
+                          const struct model_pod *pod, const struct model_container *container,
                           const struct model_pod_facts *facts)
 {
     if (container == NULL)
         return; /* Not reached: validation rejects unknown containers. */
-    uint64_t amount = amount_of(value, &container->resources, facts);
+    uint64_t amount = amount_of(value, pod, container, facts);
     uint64_t rest = amount % value->divisor != 0 ? 1 : 0;
     buf_printf(text, "%" PRIu64, amount / value->divisor + rest);
 }
@@ -141,8 +143,8 @@ bool model_value_append(const struct model_value *value, const struct model_pod 
         append_pairs(text, &pod->annotations);
         return true;
     case MODEL_VALUE_AMOUNT:
-        append_amount(text, value, value->text[0] != '\0' ? find_container(pod, value->text) : own,
-                      facts);
+        append_amount(text, value, pod,
+                      value->text[0] != '\0' ? find_container(pod, value->text) : own, facts);
         return true;
     default:
         buf_append_text(text, fact(value, pod, facts));

@@ -15,6 +15,7 @@
 #include "model/object/annotation.h"
 #include "model/pod/admitted.h"
 #include "model/pod/scheduling.h"
+#include "model/pod/sizes.h"
 #include "model/validation/canonical.h"
 
 #define MARK "shoal"
@@ -52,6 +53,7 @@ bool model_pod_mirror_read(struct bytes pod, struct model_mirror *ret_mirror)
     (void)read_hex(mark, "template", &ret_mirror->template_hash);
     (void)read_hex(mark, "mutation", &ret_mirror->mutation);
     (void)read_hex(mark, "images", &ret_mirror->images_hash);
+    (void)read_hex(mark, "edits", &ret_mirror->edits_count);
     return read_uid(mark, "pod", ret_mirror->pod_uid) &&
            read_uid(mark, "workload", ret_mirror->workload_uid) &&
            read_hex(mark, "node", &ret_mirror->node);
@@ -61,6 +63,12 @@ bool model_pod_is_mirror(struct bytes pod)
 {
     struct model_mirror mirror;
     return model_pod_mirror_read(pod, &mirror);
+}
+
+uint64_t model_pod_generation(struct bytes pod, uint64_t stored_generation)
+{
+    struct model_mirror mirror;
+    return model_pod_mirror_read(pod, &mirror) ? mirror.edits_count + 1 : stored_generation;
 }
 
 bool model_pod_given_uid(struct bytes pod, uint8_t ret_uid[static 16])
@@ -84,6 +92,8 @@ static json_t *mark_json(const struct model_mirror *mirror)
     put_hex(mark, "node", mirror->node);
     if (mirror->images_hash != 0)
         put_hex(mark, "images", mirror->images_hash);
+    if (mirror->edits_count != 0)
+        put_hex(mark, "edits", mirror->edits_count);
     if (mirror->node == 0) {
         put_hex(mark, "slot", mirror->slot);
         put_hex(mark, "template", mirror->template_hash);
@@ -228,6 +238,15 @@ static bool differ_only_in_images(struct bytes before, struct bytes after)
     return json_equal(was, is);
 }
 
+static bool differ_only_in_sizes(struct bytes before, struct bytes after)
+{
+    json_auto_t *was = slice_parse(before);
+    json_auto_t *is = slice_parse(after);
+    model_pod_remove_sizes(was);
+    model_pod_remove_sizes(is);
+    return json_equal(was, is);
+}
+
 static struct bytes label_of(struct bytes pod, const char *name)
 {
     return slice_member(slice_from_member(slice_from_member(pod, "metadata"), "labels"), name);
@@ -261,7 +280,8 @@ enum model_mirror_update model_pod_mirror_update(struct bytes before, struct byt
     const struct bytes old_spec = slice_member(before, "spec"), spec = slice_member(after, "spec");
     const bool is_gated = model_pod_mirror_read(before, &mirror) && mirror.node == 0 &&
                           model_pod_hold_of(before) == MODEL_HOLD_GATES;
-    const bool has_new_images = !is_gated && !slice_equal(old_spec, spec);
+    const bool is_edited = !slice_equal(old_spec, spec);
+    const bool has_new_images = !is_gated && is_edited && !differ_only_in_sizes(old_spec, spec);
     const bool is_live = workload.size_bytes > 0;
     /* A new image restarts the pod, which must not repeat a Job's work. Without the workload,
      * `kind` is not reliable. */
@@ -270,6 +290,7 @@ enum model_mirror_update model_pod_mirror_update(struct bytes before, struct byt
         return MODEL_MIRROR_SPEC_CHANGED;
     if (has_new_images)
         mirror.images_hash = hash64(spec.data, spec.size_bytes, 0) | 1;
+    mirror.edits_count += is_edited;
     json_t *pod = model_body_parse(after);
     /* A later release must keep the lease, whatever a client has done to the owners. */
     if (has_leased_name(before) && !has_leased_name(after))

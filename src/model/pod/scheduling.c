@@ -1,6 +1,7 @@
 #include "model/pod/scheduling.h"
 
 #include "model/encoding/json_slice.h"
+#include "model/pod/sizes.h"
 
 enum model_pod_hold model_pod_hold_of(struct bytes pod)
 {
@@ -23,5 +24,7 @@ bool model_pod_same_containers(struct bytes before, struct bytes after)
         (void)json_object_del(was, fields[i]);
         (void)json_object_del(is, fields[i]);
     }
+    model_pod_remove_sizes(was);
+    model_pod_remove_sizes(is);
     return json_equal(was, is);
 }

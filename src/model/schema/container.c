@@ -10,7 +10,7 @@
 const char *const model_pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
 static const char *const message_policies[] = {"File", "FallbackToLogsOnError", NULL};
 static const char *const container_restarts[] = {"Always", NULL};
-static const char *const seccomp_types[] = {"RuntimeDefault", "Localhost", "Unconfined", NULL};
+static const char *const profile_types[] = {"RuntimeDefault", "Localhost", "Unconfined", NULL};
 
 /* --- ports, environment --- */
 
@@ -79,12 +79,32 @@ static const struct model_schema_field resources[] = {
      .reason = "request devices under limits instead of using resource claims"},
 };
 
-static const struct model_schema_object schema_resources = {
+const struct model_schema_object model_schema_resources = {
     "ResourceRequirements", resources, MODEL_COUNT(resources), model_check_resources};
+
+static const char *const resized_resources[] = {"cpu", "memory", NULL};
+static const char *const resize_restarts[] = {"NotRequired", "RestartContainer", NULL};
+
+static const struct model_schema_field resize_policy[] = {
+    {.name = "resourceName",
+     MODEL_ONE_OF(resized_resources),
+     .required = true,
+     .if_missing = MODEL_CAUSES(MODEL_AT("../", REQUIRED, NULL)),
+     .if_invalid = MODEL_CAUSES(MODEL_AT("../", NOT_SUPPORTED, NULL))},
+    {.name = "restartPolicy",
+     MODEL_ONE_OF(resize_restarts),
+     .required = true,
+     .if_missing = MODEL_CAUSES(MODEL_AT("../", REQUIRED, NULL)),
+     .if_invalid = MODEL_CAUSES(MODEL_AT("../", NOT_SUPPORTED, NULL))},
+};
+
+static const struct model_schema_object schema_resize_policy = {
+    "ContainerResizePolicy", resize_policy, MODEL_COUNT(resize_policy), NULL};
 
 /* "None" is treated as "HostToContainer": containers always see new host mounts below a hostPath
  * volume. */
 static const char *const mount_propagations[] = {"None", "HostToContainer", "Bidirectional", NULL};
+static const char *const read_only_modes[] = {"Disabled", "IfPossible", "Enabled", NULL};
 
 static const struct model_schema_field volume_mount[] = {
     {.name = "name",
@@ -103,11 +123,8 @@ static const struct model_schema_field volume_mount[] = {
     {.name = "mountPropagation", MODEL_ONE_OF(mount_propagations)},
     {.name = "subPathExpr", .type = MODEL_TYPE_STRING},
     {.name = "recursiveReadOnly",
-     .type = MODEL_TYPE_STRING,
-     .support = MODEL_REJECTED,
-     .default_value = "Disabled",
-     .reason = "mounts below a read-only volume keep their own mode",
-     .keep_explicit = true},
+     MODEL_ONE_OF(read_only_modes),
+     .if_invalid = MODEL_CAUSES(MODEL_AT("../recursiveReadOnly", NOT_SUPPORTED, NULL))},
     {.name = "bindMountOptions",
      .shape = MODEL_SHAPE_LIST,
      MODEL_REJECT("mount options are fixed")},
@@ -137,12 +154,20 @@ static const struct model_schema_object schema_capabilities = {"Capabilities", c
                                                                MODEL_COUNT(capabilities), NULL};
 
 static const struct model_schema_field seccomp_profile[] = {
-    {.name = "type", MODEL_ONE_OF(seccomp_types), .required = true},
+    {.name = "type", MODEL_ONE_OF(profile_types), .required = true},
     {.name = "localhostProfile", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_FILE_PATH},
 };
 
 const struct model_schema_object model_schema_seccomp_profile = {
     "SeccompProfile", seccomp_profile, MODEL_COUNT(seccomp_profile), model_check_seccomp};
+
+static const struct model_schema_field app_armor_profile[] = {
+    {.name = "type", MODEL_ONE_OF(profile_types), .required = true},
+    {.name = "localhostProfile", .type = MODEL_TYPE_STRING, .bytes_max = POD_APP_ARMOR_BYTES_MAX},
+};
+
+const struct model_schema_object model_schema_app_armor_profile = {
+    "AppArmorProfile", app_armor_profile, MODEL_COUNT(app_armor_profile), model_check_app_armor};
 
 static const struct model_schema_field security_context[] = {
     {.name = "capabilities", MODEL_OBJECT(schema_capabilities), .keep_explicit = true},
@@ -161,10 +186,7 @@ static const struct model_schema_field security_context[] = {
      .keep_explicit = true},
     {.name = "windowsOptions", MODEL_REJECT("only Linux containers can run")},
     {.name = "seccompProfile", MODEL_OBJECT(model_schema_seccomp_profile)},
-    {.name = "appArmorProfile",
-     .support = MODEL_REJECTED,
-     .harmless = "{\"type\":\"Unconfined\"}",
-     .reason = "AppArmor profiles are not loaded"},
+    {.name = "appArmorProfile", MODEL_OBJECT(model_schema_app_armor_profile)},
 };
 
 const struct model_schema_object model_schema_security_context = {
@@ -202,7 +224,7 @@ static const struct model_schema_field container[] = {
      .merge_key = "containerPort",
      .merge_also = (const char *const[]){"protocol", NULL}},
     {.name = "env", MODEL_OBJECT_LIST(schema_env), .items_max = VARIABLES_MAX, .merge_key = "name"},
-    {.name = "resources", MODEL_OBJECT(schema_resources)},
+    {.name = "resources", MODEL_OBJECT(model_schema_resources)},
     {.name = "volumeMounts",
      MODEL_OBJECT_LIST(schema_volume_mount),
      .items_max = POD_MOUNTS_MAX,
@@ -231,9 +253,7 @@ static const struct model_schema_field container[] = {
      .merge_key = "devicePath",
      .reason = "volumes cannot be attached as block devices"},
     {.name = "startupProbe", MODEL_OBJECT(model_schema_liveness_probe)},
-    {.name = "resizePolicy",
-     .shape = MODEL_SHAPE_LIST,
-     MODEL_IGNORE("changing resources always replaces the pod")},
+    {.name = "resizePolicy", MODEL_OBJECT_LIST(schema_resize_policy), .items_max = 2},
     {.name = "restartPolicy", MODEL_ONE_OF(container_restarts), .if_invalid = MODEL_TOLERATED},
     {.name = "restartPolicyRules",
      .shape = MODEL_SHAPE_LIST,

@@ -90,6 +90,7 @@ static const struct model_schema_object schema_sysctl = {"Sysctl", sysctl, MODEL
 /* Both fsGroupChangePolicy values behave the same, because a volume's group is set when the volume
  * is created. */
 static const char *const group_policies[] = {"Always", "OnRootMismatch", NULL};
+static const char *const supplemental_policies[] = {"Merge", "Strict", NULL};
 
 static const struct model_schema_field pod_security[] = {
     {.name = "seLinuxOptions", MODEL_IGNORE("SELinux labels are not set")},
@@ -106,23 +107,22 @@ static const struct model_schema_field pod_security[] = {
     {.name = "windowsOptions", MODEL_REJECT("only Linux containers can run")},
     {.name = "fsGroupChangePolicy", MODEL_ONE_OF(group_policies)},
     {.name = "seccompProfile", MODEL_OBJECT(model_schema_seccomp_profile)},
-    {.name = "appArmorProfile",
-     .support = MODEL_REJECTED,
-     .harmless = "{\"type\":\"Unconfined\"}",
-     .reason = "AppArmor profiles are not loaded"},
-    {.name = "supplementalGroupsPolicy",
-     .type = MODEL_TYPE_STRING,
-     .support = MODEL_REJECTED,
-     .default_value = "Merge",
-     .reason = "the image's groups are always kept",
-     .keep_explicit = true},
+    {.name = "appArmorProfile", MODEL_OBJECT(model_schema_app_armor_profile)},
+    {.name = "supplementalGroupsPolicy", MODEL_ONE_OF(supplemental_policies)},
     {.name = "seLinuxChangePolicy",
      .type = MODEL_TYPE_STRING,
      MODEL_IGNORE("SELinux labels are not set")},
 };
 
-static const struct model_schema_object schema_pod_security = {"PodSecurityContext", pod_security,
-                                                               MODEL_COUNT(pod_security), NULL};
+static void check_pod_security(struct model_checker *checker, json_t *object,
+                               const struct model_path *path)
+{
+    (void)path;
+    model_check_drop_default(checker, object, "supplementalGroupsPolicy", "Merge");
+}
+
+static const struct model_schema_object schema_pod_security = {
+    "PodSecurityContext", pod_security, MODEL_COUNT(pod_security), check_pod_security};
 
 #define REASON_PRIORITY_CLASS "it is taken from the PriorityClass in priorityClassName"
 #define REASON_SHORT_HOSTNAME                                                                      \
@@ -269,7 +269,7 @@ static const struct model_schema_field pod_spec[] = {
      .support = MODEL_REJECTED,
      .merge_key = "name",
      .reason = "request devices in a container's limits instead of using resource claims"},
-    {.name = "resources", MODEL_REJECT("set resources on each container")},
+    {.name = "resources", MODEL_OBJECT(model_schema_resources)},
     {.name = "hostnameOverride", .type = MODEL_TYPE_STRING, MODEL_REJECT(REASON_SHORT_HOSTNAME)},
     {.name = "schedulingGroup", MODEL_REJECT("pods are placed individually")},
     {.name = "evictionResponders",
@@ -291,6 +291,7 @@ static void check_template(struct model_checker *checker, json_t *object,
         model_check_warn(checker, MODEL_PATH_KEY(here, "schedulerName"),
                          "ignored: " REASON_NODES_PLACE);
     model_check_seed_volumes(checker, object, path);
+    model_check_app_armor_annotations(checker, object, path);
 }
 
 /* A workload's pod template. */

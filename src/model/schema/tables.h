@@ -118,6 +118,24 @@ void model_check_security(struct model_checker *checker, json_t *object,
                           const struct model_path *path);
 void model_check_seccomp(struct model_checker *checker, json_t *object,
                          const struct model_path *path);
+/* In the minimal form (model/load.h), removes the field `name` if it is `value`. */
+void model_check_drop_default(const struct model_checker *checker, json_t *object, const char *name,
+                              const char *value);
+
+/* Defined in schema/container.c. */
+extern const struct model_schema_object model_schema_app_armor_profile, model_schema_resources;
+
+/* Defined in pod/app_armor.c. `pod` is a Pod or a template. */
+void model_check_app_armor(struct model_checker *checker, json_t *object,
+                           const struct model_path *path);
+void model_check_app_armor_annotations(struct model_checker *checker, const json_t *pod,
+                                       const struct model_path *path);
+void model_check_app_armor_update(struct model_checker *checker, const json_t *before,
+                                  const json_t *after);
+
+/* validation/pod_resources.c: validates a pod spec's `resources`, and its resize policies. */
+void model_check_pod_resources(struct model_checker *checker, const json_t *spec,
+                               const struct model_path *path);
 
 /* validation/annotations.c: validates the annotations and labels under shoal.dev/ in `metadata`. */
 void model_check_annotations(struct model_checker *checker, const json_t *metadata,

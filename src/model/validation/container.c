@@ -10,8 +10,10 @@
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
+#include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
+#include "schema/tables.h"
 
 /* --- environment --- */
 
@@ -255,11 +257,38 @@ static bool hides_devices(const json_t *container, const char *path)
            (strcmp(path, "/dev") == 0 || strcmp(path, "/dev/null") == 0);
 }
 
+void model_check_drop_default(const struct model_checker *checker, json_t *object, const char *name,
+                              const char *value)
+{
+    if (checker->is_minimal && strcmp(field_text(object, name), value) == 0)
+        (void)json_object_del(object, name);
+}
+
+static void check_recursive_read_only(struct model_checker *checker, json_t *mount,
+                                      const struct model_path *path)
+{
+    const struct model_path *at = MODEL_PATH_KEY(path, "recursiveReadOnly");
+    const struct model_cause *causes =
+        MODEL_CAUSES(MODEL_AT("../recursiveReadOnly", FORBIDDEN, NULL));
+    const char *propagation = model_json_text(mount, "mountPropagation");
+    model_check_drop_default(checker, mount, "recursiveReadOnly", "Disabled");
+    const char *mode = model_json_text(mount, "recursiveReadOnly");
+    if (mode == NULL || strcmp(mode, "Disabled") == 0)
+        return;
+    if (!field_true(mount, "readOnly"))
+        model_check_report_as(checker, causes, at, MODEL_REASON_FORBIDDEN,
+                              "requires readOnly: true");
+    if (propagation != NULL && strcmp(propagation, "None") != 0)
+        model_check_report_as(checker, causes, at, MODEL_REASON_FORBIDDEN,
+                              "requires mountPropagation: None, because later mounts are writable");
+}
+
 /* Validates subPathExpr as far as possible before its variables are expanded. */
 void model_check_volume_mount(struct model_checker *checker, json_t *object,
                               const struct model_path *path)
 {
     const char *expression = model_json_text(object, "subPathExpr");
+    check_recursive_read_only(checker, object, path);
     if (expression == NULL)
         return;
     if (json_object_get(object, "subPath") != NULL)

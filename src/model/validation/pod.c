@@ -1,6 +1,7 @@
 /* Cross-field validation of pods, following the Kubernetes rules. */
 #include <string.h>
 
+#include "admission/resource_amounts.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
@@ -364,6 +365,7 @@ void model_check_pod_spec(struct model_checker *checker, json_t *object,
                            "a pod may have at most %d containers, including init containers",
                            POD_CONTAINERS_MAX);
     check_claims(checker, object, path);
+    model_check_pod_resources(checker, object, path);
     check_huge_volumes(checker, object, path);
     check_rules(checker, object, path);
     check_host_ports(checker, object, path);
@@ -407,6 +409,21 @@ static void open_host_ports(json_t *container)
     }
 }
 
+/* A pod with limits requests what its containers do, or else the limit. */
+static void default_pod_requests(json_t *spec)
+{
+    static const char *const names[] = {"cpu", "memory"};
+    char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    uint64_t milli = 0;
+    for (size_t i = 0; i < MODEL_COUNT(names); i++) {
+        if (json_object_get(field_at(spec, "resources.requests"), names[i]) == NULL &&
+            model_pod_level_amount(spec, "requests", names[i], &milli))
+            model_json_put(
+                model_json_ensure(json_object_get(spec, "resources"), "requests", json_object),
+                names[i], json_string(model_quota_format(names[i], milli, text)));
+    }
+}
+
 void model_pod_set_defaults(json_t *spec)
 {
     for (size_t l = 0; l < MODEL_COUNT(container_lists); l++) {
@@ -416,6 +433,7 @@ void model_pod_set_defaults(json_t *spec)
                 open_host_ports(item);
         }
     }
+    default_pod_requests(spec);
 }
 
 void model_check_pod(struct model_checker *checker, json_t *object, const struct model_path *path)
@@ -430,4 +448,5 @@ void model_check_pod(struct model_checker *checker, json_t *object, const struct
     }
     model_pod_set_defaults(spec);
     model_check_seed_volumes(checker, object, path);
+    model_check_app_armor_annotations(checker, object, path);
 }

@@ -81,7 +81,7 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     runtime->open_handles++;
     (void)snprintf(runtime->build, sizeof(runtime->build), "%s", link->own_build);
     runtime->is_shim_outdated = strcmp(link->build, link->own_build) != 0;
-    runtime->shim_runs_hooks = link->runs_hooks;
+    runtime->shim_protocol = link->protocol;
     if (runtime->is_shim_outdated)
         report_other_build(runtime);
     ingress_proxy_send_config(runtime);
@@ -94,7 +94,7 @@ bool runtime_has_outdated_shim(const struct runtime *runtime)
 
 bool runtime_can_run_hooks(const struct runtime *runtime)
 {
-    return runtime->client == NULL || runtime->shim_runs_hooks;
+    return runtime->client == NULL || runtime->shim_protocol >= SHIM_PROTOCOL_HOOKS;
 }
 
 /* ---- Opening */

@@ -1,5 +1,5 @@
 /* The agent's pod and container state machines. All state belongs to the event loop thread. Worker
- * jobs get copies and the immutable spec.
+ * jobs get copies and the spec, of which they must copy what a resize changes (lifecycle/resize.c).
  *
  *  pod: PREPARE -> PAUSE -> UP -> CLEAR -> (RETRY -> PREPARE | REST | gone)
  *  container: WAIT -> PREPARE -> LAUNCH -> RUN -> FINISH -> (BACKOFF -> PREPARE | DONE)
@@ -118,6 +118,8 @@ struct managed_container {
     struct meter meter;
     char stop_reason[RUNTIME_MESSAGE_BYTES_MAX]; /* Why the runtime stopped the container, or "". */
     char *termination_message; /* Termination message after a successful exit; may be NULL. */
+    char *user;                /* As in its status; may be NULL. */
+    char *resize_error;        /* Likewise. */
 };
 
 enum pod_stage {
@@ -157,7 +159,11 @@ struct managed_pod {
     struct open_requests *open_requests; /* NULL until a stop waits for them. */
     struct deadline transient_timer;     /* Set while the status of a new pod may be transient. */
     struct deadline active_deadline;
-    boot_ms_t until_boot_ms; /* Set by runtime_limit_pod(); 0 if none. */
+    /* After a resize, holds the containers' `env` and `argv`; otherwise NULL. */
+    struct arena *resized;
+    unsigned resize_jobs_count;
+    struct deadline resize_timer; /* Set while a failed resize waits for its retry. */
+    boot_ms_t until_boot_ms;      /* Set by runtime_limit_pod(); 0 if none. */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
     /* The pod's disk usage when it was first measured in the period of pressure with this number.
@@ -263,8 +269,9 @@ struct runtime {
     struct runtime_ingress_proxy ingress_proxy; /* Valid if `ingress_proxy_wanted` is set. */
     bool ingress_proxy_wanted;
     struct deadline ingress_proxy_retry;
-    char build[32]; /* Build ID of `shim_exe`; "" until a shim is connected. */
-    bool is_shim_outdated, shim_runs_hooks; /* Valid with `client`. */
+    char build[32];         /* Build ID of `shim_exe`; "" until a shim is connected. */
+    bool is_shim_outdated;  /* Valid with `client`. */
+    uint32_t shim_protocol; /* That of the last shim that was connected. */
     bool groups_used;
     bool warm; /* The default seccomp filter is compiled or queued. */
 };
@@ -311,10 +318,20 @@ struct container_record *container_record(const struct managed_container *contai
 void container_start(struct managed_container *container);
 void container_set_running(struct managed_container *container, pid_t pid,
                            wall_ms_t started_wall_ms);
+void container_set_user(struct managed_container *container, const char *user); /* Accepts NULL. */
 void container_on_exited(struct managed_container *container, const struct container_exit *end);
 /* Handles a container that died with an unknown exit status. */
 void container_on_lost(struct managed_container *container, const char *why);
 bool container_is_settled(const struct managed_container *container);
+
+/* lifecycle/resize.c */
+/* Takes the next step toward the sizes in the spec. */
+void resize_check(struct managed_pod *pod);
+void resize_on_timer(void *user);
+void resize_fini(struct managed_pod *pod);
+/* Returns true if the container's last attempt must be replaced for it to get its size. */
+bool resize_needs_restart(const struct managed_container *container);
+struct container_size resize_actual_size(const struct managed_container *container);
 
 /* lifecycle/stop.c */
 void container_stop(struct managed_container *container, uint32_t grace_ms);

@@ -142,8 +142,9 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
     case EFFECT_REPLICA_TASK:
         replica_disks_start_task(sim, node, effect->replica_task);
         return;
-    case EFFECT_TRACK: /* No MLflow server is simulated. */
-    case EFFECT_KEYS:  /* The simulated network reads the keys from the core. */
+    case EFFECT_POD_RESIZE: /* No simulated user resizes a pod. */
+    case EFFECT_TRACK:      /* No MLflow server is simulated. */
+    case EFFECT_KEYS:       /* The simulated network reads the keys from the core. */
         return;
     case EFFECT_TRACE:
         sim_trace(sim, "m%u %s", node->index, (const char *)effect->text.data);

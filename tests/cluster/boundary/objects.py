@@ -63,6 +63,7 @@ def webhook(i):
 NEEDS = {
     "Container": lambda i: {"image": IMAGE, "command": ["/missing"]},
     "ContainerPort": lambda i: {"containerPort": 1000 + i},
+    "ContainerResizePolicy": lambda i: {"resourceName": ("cpu", "memory")[i % 2]},
     "VolumeMount": lambda i: {"name": "v"},
     "CustomResourceDefinitionVersion": lambda i: {"name": f"w{i}", "served": True, "schema": {"openAPIV3Schema": {"type": "object"}}},
     "CustomResourceColumnDefinition": lambda i: {"name": f"c{i}", "type": "string", "jsonPath": ".a"},
@@ -164,7 +165,7 @@ CHOICES = {
     "VolumeProjection": "configMap secret downwardAPI serviceAccountToken",
     "Probe": "tcpSocket exec httpGet grpc",
     "LifecycleHandler": "sleep exec httpGet",
-    "MetricSpec": "resource object pods external",
+    "MetricSpec": "resource containerResource object pods external",
     "PodFailurePolicyRule": "onExitCodes onPodConditions",
     "NetworkPolicyPeer": "podSelector ipBlock",
     "ACMEDNS01": "httpreq rfc2136",
@@ -302,7 +303,11 @@ def reach(site):
             if other != key:
                 holder.pop(other, None)
         if owner == "MetricSpec" and key in choices:
-            holder["type"] = key.capitalize()
+            holder["type"] = key[0].upper() + key[1:]
+        if owner == "AppArmorProfile" and key == "localhostProfile":
+            holder["type"] = "Localhost"
+        if key == "recursiveReadOnly":
+            holder["readOnly"] = True
         if key == "loadBalancerSourceRanges":
             holder["type"] = "LoadBalancer"
         if step is site.route[-1]:

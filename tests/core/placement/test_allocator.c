@@ -169,6 +169,21 @@ START_TEST(huge_requests_do_not_wrap)
 }
 END_TEST
 
+START_TEST(a_resize_never_overcommits)
+{
+    const struct model_workload pod = {.requests = {.cpu_milli = 1000, .memory_bytes = 400}};
+    const uint8_t uid[16] = {1};
+    ck_assert(admit(1, &pod, false) && admit(2, &pod, false));
+    ck_assert(place_allocator_resize(&allocator, uid, 4001, 1, reason) == PLACE_RESIZE_INFEASIBLE);
+    ck_assert(place_allocator_resize(&allocator, uid, 3001, 1, reason) == PLACE_RESIZE_DEFERRED);
+    ck_assert(place_allocator_resize(&allocator, uid, 1, 601, reason) == PLACE_RESIZE_DEFERRED);
+    ck_assert(place_allocator_resize(&allocator, uid, 3000, 600, reason) == PLACE_RESIZED);
+    ck_assert(!admit(3, &pod, false) && admit(3, &pod, true));
+    /* A pod can shrink on a node that is overcommitted. */
+    ck_assert(place_allocator_resize(&allocator, uid, 2999, 600, reason) == PLACE_RESIZED);
+}
+END_TEST
+
 START_TEST(reserving_is_idempotent)
 {
     struct model_workload small = {.requests = {.cpu_milli = 100}};
@@ -399,6 +414,7 @@ int main(void)
     tcase_add_test(tcase, a_running_pod_holds_a_device_that_appears_later);
     tcase_add_test(tcase, huge_requests_do_not_wrap);
     tcase_add_test(tcase, reserving_is_idempotent);
+    tcase_add_test(tcase, a_resize_never_overcommits);
     tcase_add_test(tcase, running_pods_are_reserved_unconditionally);
     tcase_add_loop_test(tcase, host_ports, 0, (int)(sizeof(ports) / sizeof(ports[0])));
     tcase_add_test(tcase, allocated_lists_used_resources);

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
+#include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
 #include "shoal/autoscaling.h"
 
@@ -103,10 +104,16 @@ static void meter(void)
     for (size_t i = 0; i < 3; i++) {
         const struct peer *peer = &c.peers[i];
         struct wire_pod_usage uses[RUNNING_PODS_MAX];
+        struct wire_pod_metric gauges[RUNNING_PODS_MAX];
         for (size_t pod = 0; pod < peer->pods_count; pod++) {
             uses[pod] = (struct wire_pod_usage){.cpu_milli = load_milli / (uint32_t)count,
                                                 .memory_kib = 1024};
             memcpy(uses[pod].pod_uid, peer->pods[pod].uid, sizeof(uses[pod].pod_uid));
+            gauges[pod] =
+                (struct wire_pod_metric){/* Other containers use the rest. */
+                                         .metric_hash = model_container_metric_hash("web", "cpu"),
+                                         .value_milli = uses[pod].cpu_milli / 2};
+            memcpy(gauges[pod].pod_uid, peer->pods[pod].uid, sizeof(gauges[pod].pod_uid));
         }
         struct wire_request_rate rate = {.requests_milli = requests_milli};
         struct core_object ingress;
@@ -115,6 +122,8 @@ static void meter(void)
             memcpy(rate.object_uid, ingress.uid, sizeof(rate.object_uid));
         const struct wire_usage usage = {.usages = uses,
                                          .usages_count = peer->pods_count,
+                                         .metrics = gauges,
+                                         .metrics_count = peer->pods_count,
                                          .rates = &rate,
                                          .rates_count = counts ? 1 : 0};
         if (peer->core != NULL && usage.usages_count + usage.rates_count > 0)
@@ -169,6 +178,19 @@ START_TEST(replicas_follow_cpu_usage)
     ck_assert_uint_eq(run(60, 8), 0);
     (void)run(5000, 8);
     ck_assert_uint_eq(pods_count(), 8);
+}
+END_TEST
+
+START_TEST(replicas_follow_the_usage_of_one_container)
+{
+    put_autoscaler("'type':'ContainerResource','containerResource':{'name':'cpu','container':'web',"
+                   "'target':{'type':'Utilization','averageUtilization':50}}");
+    ck_assert_uint_eq(run(200, 4), 0);
+    (void)run(490, 6);
+    ck_assert_uint_eq(pods_count(), 5);
+    put_autoscaler("'type':'ContainerResource','containerResource':{'name':'cpu','container':'no',"
+                   "'target':{'type':'Utilization','averageUtilization':50}}");
+    ck_assert_uint_eq(run(5000, 8), 0);
 }
 END_TEST
 
@@ -258,6 +280,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, replicas_follow_cpu_usage);
+    tcase_add_test(tcase, replicas_follow_the_usage_of_one_container);
     tcase_add_test(tcase, replicas_follow_the_request_rate);
     tcase_add_test(tcase, replicas_follow_an_external_metric);
     tcase_add_test(tcase, the_next_coordinator_takes_over);

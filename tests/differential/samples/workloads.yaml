@@ -10,7 +10,7 @@ pods:
   updates:
     hostname: {spec: {hostname: other}}
     node-selector: {spec: {nodeSelector: {other: label}}}
-  mutate: [container, probes, security, scheduling, volumes, network]
+  mutate: [container, probes, security, scheduling, volumes, network, sizes, confinement]
   variants:
     no-containers: {spec: {containers: []}}
     same-names: {spec: {containers: [{name: a, image: "a:1"}, {name: a, image: "a:1"}]}}
@@ -47,6 +47,34 @@ pods:
           - {name: B, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
           - {name: C, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
           - {name: D, valueFrom: {secretKeyRef: {name: a, key: a}}}
+    pod-limits: {spec: {resources: {limits: {cpu: 1, memory: 1Gi}}}}
+    pod-limits-and-container-requests:
+      spec: {resources: {limits: {cpu: 2}}, containers: [{name: main, image: "a:1", resources: {requests: {cpu: 1, memory: 1Mi}}}]}
+    pod-requests-too-low:
+      spec: {resources: {requests: {cpu: 1}}, containers: [{name: main, image: "a:1", resources: {requests: {cpu: 2}}}]}
+    pod-limits-too-low:
+      spec: {resources: {limits: {cpu: 1}}, containers: [{name: main, image: "a:1", resources: {requests: {cpu: 1}, limits: {cpu: 2}}}]}
+    pod-storage: {spec: {resources: {limits: {ephemeral-storage: 1Gi}}}}
+    resize-without-restarts:
+      spec:
+        restartPolicy: Never
+        containers: [{name: main, image: "a:1", resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}]
+    apparmor-without-container: {metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/absent: unconfined}}}
+    sizes:
+      spec:
+        automountServiceAccountToken: false
+        resources: {requests: {cpu: "1"}, limits: {memory: 1Gi}}
+        containers: [{name: main, image: "a:1", resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}]}]
+    confinement:
+      spec:
+        automountServiceAccountToken: false
+        securityContext: {supplementalGroupsPolicy: Strict, appArmorProfile: {type: RuntimeDefault}}
+        volumes: [{name: a, emptyDir: {}}]
+        containers:
+        - name: main
+          image: "a:1"
+          securityContext: {appArmorProfile: {type: Localhost, localhostProfile: a}}
+          volumeMounts: [{name: a, mountPath: /a, readOnly: true, recursiveReadOnly: Enabled}]
     probes:
       spec:
         automountServiceAccountToken: false
@@ -285,9 +313,14 @@ horizontalpodautoscalers.v2.autoscaling:
     spec: &autoscaler {maxReplicas: 3, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: absent}}
   settled: AbleToScale
   change: {spec: {maxReplicas: 4}}
-  mutate: [full]
+  mutate: [full, container]
   variants:
     inverted: {spec: {minReplicas: 4}}
+    container:
+      spec:
+        metrics:
+          - type: ContainerResource
+            containerResource: {name: cpu, container: main, target: {type: Utilization, averageUtilization: 50}}
     pods: {spec: {metrics: [{type: Pods, pods: {metric: {name: a}, target: {type: AverageValue, averageValue: "1"}}}]}}
     pods-total: {spec: {metrics: [{type: Pods, pods: {metric: {name: a}, target: {type: Value, value: "1"}}}]}}
     object:

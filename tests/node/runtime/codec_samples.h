@@ -64,7 +64,7 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
         .seccomp_profile = "p.json",
         TEXTS(caps_add, "NET_ADMIN"),
         TEXTS(caps_drop, "ALL"),
-        .resources = {1, 2, UINT64_C(1) << 40, 4, .disk_limit_bytes = UINT64_MAX},
+        .resources = {1, 2, UINT64_C(1) << 40, .pids_max = 4, .disk_limit_bytes = UINT64_MAX},
         .oom_score_adj = -998,
         .input = FLAG(8),
         .input_once = FLAG(9),

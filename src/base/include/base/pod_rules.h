@@ -19,6 +19,8 @@
 #define POD_SYSCTLS_MAX            16   /* A shim of version 0.2.0 accepts no more. */
 /* Maximum image pull secrets. Their names must fit in one request between nodes. */
 #define POD_PULL_SECRETS_MAX 16
+/* The name of an AppArmor profile. The kernel reads at most a page from /proc/PID/attr/exec. */
+#define POD_APP_ARMOR_BYTES_MAX 4000
 /* Maximum environment variables per container, not counting those of the image. */
 #define POD_ENV_MAX       10000
 #define POD_ARGUMENTS_MAX 30000 /* Maximum entries in `command`, and in `args`. */

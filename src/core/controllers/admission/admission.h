@@ -105,6 +105,8 @@ json_int_t quota_amount_of(const json_t *amounts, const char *resource);
 json_t *quota_usage_of(const json_t *quota, struct bytes workload);
 /* Returns by how much `amounts` exceeds `base`. */
 json_int_t quota_excess_of(const json_t *amounts, const json_t *base, const char *resource);
+/* Adds that excess to `used`, for each resource. */
+void quota_add_excess(json_t *amounts, const json_t *base, json_t *used);
 
 /* ---- admitter/admitter.c */
 void admitter_run(const struct reconcile_context *ctx, struct control_workload *workload,

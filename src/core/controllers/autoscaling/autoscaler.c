@@ -63,12 +63,13 @@ static bool is_pod_of(const struct reporter *reporter, const uint8_t pod_uid[sta
 }
 
 static void report_gauges(const struct reporter *reporter, uint64_t node,
-                          const struct scale_target *target)
+                          const struct scale_target *target, uint64_t hash)
 {
     struct wire_pod_metric part[WIRE_USAGE_METRICS_COUNT_MAX];
     struct wire_usage usage = {.metrics = part};
-    for (size_t i = 0; i < reporter->usage->metrics_count; i++) {
-        if (is_pod_of(reporter, reporter->usage->metrics[i].pod_uid, target))
+    for (size_t i = 0; i < reporter->usage->metrics_count && hash != 0; i++) {
+        if (reporter->usage->metrics[i].metric_hash == hash &&
+            is_pod_of(reporter, reporter->usage->metrics[i].pod_uid, target))
             part[usage.metrics_count++] = reporter->usage->metrics[i];
         if (usage.metrics_count == WIRE_USAGE_METRICS_COUNT_MAX) {
             report(reporter, node, &usage);
@@ -129,7 +130,8 @@ static bool report_autoscaler(void *context, const struct store_object *object)
                                  json_object_get(json, "spec"))) {
         uint64_t node = object_coordinator(ctx->view, object);
         report_usages(reporter, node, &target);
-        report_gauges(reporter, node, &target);
+        JSON_ARRAY_FOREACH (metric, member(json, "spec", "metrics"))
+            report_gauges(reporter, node, &target, metric_gauge_hash(metric));
         if (report_rates(reporter, node, object, member(json, "spec", "metrics")))
             autoscaler_wake(ctx, object, target.object);
         scale_target_fini(&target);

@@ -4,10 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/scale_decision.h"
+#include "model/pod/sizes.h"
+#include "model/pod/status.h"
 #include "model/units/quantity.h"
 #include "usage_cache.h"
 
@@ -21,24 +26,39 @@ static uint64_t percent_of(const json_t *target)
 struct counting {
     const struct object_view *view;
     bool is_memory;
+    uint64_t container_hash; /* Selects the usage of one container; 0 for the whole pod. */
     struct scaling_load load;
 };
+
+/* Reads the usage in millicores or KiB. Returns false if it is unknown. */
+static bool read_usage(const struct counting *counting, const uint8_t pod_uid[static 16],
+                       uint64_t *ret_used)
+{
+    const struct object_view *view = counting->view;
+    struct wire_pod_usage use;
+    if (counting->container_hash != 0)
+        return autoscalers_gauge_of(view->autoscalers, pod_uid, counting->container_hash,
+                                    view->now.boot_ms, ret_used);
+    if (!autoscalers_usage_of(view->autoscalers, pod_uid, view->now.boot_ms, &use))
+        return false;
+    *ret_used = counting->is_memory ? use.memory_kib : use.cpu_milli;
+    return true;
+}
 
 static bool count_pod(void *context, const struct store_assignment_brief *assignment)
 {
     struct counting *counting = context;
     const struct pod_info pod_info = pod_info_of(assignment);
-    struct wire_pod_usage use;
+    uint64_t used = 0;
     if (pod_info_is_finished(&pod_info) || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return true;
     if (!assignment->ready) {
         counting->load.unready_count++;
-    } else if (!autoscalers_usage_of(counting->view->autoscalers, assignment->pod_uid,
-                                     counting->view->now.boot_ms, &use)) {
+    } else if (!read_usage(counting, assignment->pod_uid, &used)) {
         counting->load.missing_count++;
     } else {
         counting->load.measured_count++;
-        counting->load.used += counting->is_memory ? use.memory_kib : use.cpu_milli;
+        counting->load.used += min_u64(used, UINT32_MAX);
     }
     return true;
 }
@@ -62,7 +82,8 @@ static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t req
     return amount > 0 ? amount : 1;
 }
 
-static json_t *shown_resource(const char *name, const struct counting *counting, uint64_t requested)
+static json_t *shown_resource(const json_t *source, const struct counting *counting,
+                              uint64_t requested)
 {
     const struct scaling_load *load = &counting->load;
     json_t *current = json_object();
@@ -76,23 +97,52 @@ static json_t *shown_resource(const char *name, const struct counting *counting,
             (void)json_object_set_new(current, "averageUtilization",
                                       json_integer((json_int_t)(average * 100 / requested)));
     }
-    return json_pack("{s:s, s:{s:s, s:o}}", "type", "Resource", "resource", "name", name, "current",
-                     current);
+    json_t *container = json_object_get(source, "container");
+    return json_pack("{s:s, s:{s:s, s:O*, s:o}}", "type",
+                     container != NULL ? "ContainerResource" : "Resource",
+                     container != NULL ? "containerResource" : "resource", "name",
+                     field_text(source, "name"), "container", container, "current", current);
+}
+
+uint64_t metric_gauge_hash(const json_t *metric)
+{
+    const json_t *source = json_object_get(metric, "containerResource");
+    if (source != NULL)
+        return model_container_metric_hash(field_text(source, "container"),
+                                           field_text(source, "name"));
+    return json_object_get(metric, "pods") != NULL ? metric_hash(field_at(metric, "pods.metric"))
+                                                   : 0;
+}
+
+/* Returns the request of a pod or of the source's container, in millicores or KiB. */
+static uint64_t request_of_source(const struct metric_context *ctx, const json_t *source,
+                                  bool is_memory)
+{
+    const char *name = json_string_value(json_object_get(source, "container"));
+    struct container_size size = {.cpu_request_milli = ctx->workload->requests.cpu_milli,
+                                  .memory_request_bytes = ctx->workload->requests.memory_bytes};
+    if (name != NULL && ctx->target->workloads_count > 0) {
+        json_auto_t *workload = model_body_parse(ctx->target->workloads[0]->body);
+        const json_t *spec = field_at(workload, "spec.template.spec");
+        size = model_container_size(model_pod_container(
+            spec != NULL ? spec : json_object_get(workload, "spec"), bytes_of_string(name)));
+    }
+    return is_memory ? size.memory_request_bytes >> 10 : size.cpu_request_milli;
 }
 
 void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
                     struct metric_value *ret_value)
 {
-    const json_t *resource = json_object_get(metric, "resource");
-    const struct model_workload *workload = ctx->workload;
+    const json_t *resource = model_metric_source(metric);
     const char *name = json_text(json_object_get(resource, "name"));
-    struct counting counting = {.view = ctx->view, .is_memory = strcmp(name, "memory") == 0};
+    struct counting counting = {.view = ctx->view,
+                                .is_memory = strcmp(name, "memory") == 0,
+                                .container_hash = metric_gauge_hash(metric)};
     struct scaling_load *load = &counting.load;
-    uint64_t requested =
-        counting.is_memory ? workload->requests.memory_bytes >> 10 : workload->requests.cpu_milli;
+    const uint64_t requested = request_of_source(ctx, resource, counting.is_memory);
     if (!counting.is_memory && strcmp(name, "cpu") != 0) {
         *ret_value =
-            (struct metric_value){.shown = shown_resource(name, &counting, 0),
+            (struct metric_value){.shown = shown_resource(resource, &counting, 0),
                                   .unknown = "only the resources cpu and memory are measured"};
         return;
     }
@@ -100,8 +150,8 @@ void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
     load->target =
         target_of_pod(json_object_get(resource, "target"), counting.is_memory, requested);
     load->assumed = load->target > requested ? load->target : requested;
-    *ret_value =
-        (struct metric_value){.load = *load, .shown = shown_resource(name, &counting, requested)};
+    *ret_value = (struct metric_value){.load = *load,
+                                       .shown = shown_resource(resource, &counting, requested)};
     if (ctx->target->workloads_count == 0)
         ret_value->unknown = "no pod matches the selector of the scale subresource";
     else if (load->target == 0)

@@ -24,7 +24,10 @@ struct metric_value {
     json_t *shown;       /* An entry for status.currentMetrics; owned by the caller. */
 };
 
-/* Evaluates a "Resource" metric: the CPU or memory usage of the pods. */
+/* Returns the `metric_hash` of the gauges that the pods' nodes report for a metric, or 0. */
+uint64_t metric_gauge_hash(const json_t *metric);
+/* Evaluates a "Resource" or "ContainerResource" metric: the CPU or memory usage of the pods, or of
+ * one container of each. */
 void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
                     struct metric_value *ret_value);
 /* Evaluates an "Object" metric: the rate or concurrency of the requests that the ingress proxies

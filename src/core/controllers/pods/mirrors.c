@@ -9,6 +9,7 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
+#include "resize.h"
 #include "store/pod_phase.h"
 
 /* Time for an orphaned pod's object to reach the other nodes before its assignment refers to it. A
@@ -214,6 +215,7 @@ static void follow_object(const struct reconcile_context *ctx, struct control_po
     struct model_mirror mirror;
     if (catch_up(ctx, pod, store_pod_phase(ctx->view->store, pod->uid).phase))
         return;
+    resize_follow(ctx, pod, object);
     if (model_deletion_of(object->body).marked) {
         pod_disrupt(ctx, pod, "the pod was deleted");
     } else if (!model_pod_mirror_read(object->body, &mirror)) {
@@ -348,18 +350,21 @@ static void reconcile_standalone(const struct reconcile_context *ctx,
     }
 }
 
-/* Lets the local pods of a Pod take over an update that does not affect their containers. */
+/* Lets the local pods of a Pod take over an update that does not replace their containers. */
 static void update_in_place(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     WORKLOAD_PODS_FOREACH (pod, workload) {
-        const struct store *store = ctx->view->store;
+        const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+        if (object == NULL || !workload->spec_valid)
+            return;
+        resize_follow(ctx, pod, object);
         const struct wire_assignment *assignment = pod_assignment(ctx, pod);
-        if (!workload->spec_valid || pod_is_stopping(pod) || assignment == NULL ||
+        if (pod_is_stopping(pod) || assignment == NULL ||
             assignment->template_hash == workload->template_hash ||
             assignment->object_generation > workload->generation)
             continue;
         const struct bytes before = control_assignment_body(ctx->control, ctx->view, assignment);
-        if (!model_pod_same_containers(before, store_object_by_uid(store, workload->uid)->body))
+        if (!model_pod_same_containers(before, object->body))
             continue;
         pod->grace_ms = (uint64_t)workload->spec->grace_seconds * 1000;
         pod_rebind(ctx, pod, workload);
@@ -384,6 +389,7 @@ static void follow_phase(const struct reconcile_context *ctx, struct control_wor
 
 void mirrors_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
+    workload->awaits_capacity = false;
     if (workload->controller->standalone) {
         update_in_place(ctx, workload);
         reconcile_standalone(ctx, workload);

@@ -72,7 +72,10 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     char reason[PLACE_REASON_BYTES];
     (void)version_of(ctx->view, workload, assignment, &version);
     spec_of_assignment(assignment, extended, &names, &bare);
-    const struct model_workload *spec = version.spec != NULL ? version.spec : &bare;
+    struct model_workload sized = version.spec != NULL ? *version.spec : bare;
+    if (assignment->has_resize)
+        sized.requests = bare.requests;
+    const struct model_workload *spec = &sized;
     struct control_pod *pod = NULL;
     /* A gang keeps its reservation while the pods that it preempted are still stopping. */
     const bool preempts = workload->is_gang && workload->preempts && !is_running &&

@@ -8,6 +8,7 @@
 #include "model/object/finalizers.h"
 #include "model/pod/admitted.h"
 #include "model/pod/identity.h"
+#include "resize.h"
 
 /* The work budget that publishing and starting one pod uses; see RUN_BYTES_MAX. */
 #define START_BYTES 8192
@@ -58,8 +59,9 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     assignment.lease_stops = lease_stops_inherit(ctx->control, &assignment);
     if (workload->controller->standalone)
         phase_inherit(ctx->view->store, &assignment);
-    buf_auto_t edited = BUF_INIT;
+    buf_auto_t edited = BUF_INIT, resized = BUF_INIT;
     apply_images(ctx->view->store, &assignment, &version, &edited);
+    version.body = resize_apply(&assignment, version.body, &resized);
     pod_set_state(pod, POD_STARTED);
     pod->needs_object = assignment.mutation != 0 &&
                         model_deletion_of(model_admitted_template(version.body)).has_finalizers;

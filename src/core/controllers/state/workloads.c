@@ -203,7 +203,8 @@ void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms)
 {
     struct control_workload *workload = NULL;
     RB_FOREACH (workload, control_workloads, &control->workloads)
-        if (vacancies_trim(workload) || (!workload->settled && workload_has_pods(workload)))
+        if (vacancies_trim(workload) || workload->awaits_capacity ||
+            (!workload->settled && workload_has_pods(workload)))
             workload_schedule(control, workload, boot_ms);
 }
 

@@ -32,6 +32,17 @@ json_int_t quota_excess_of(const json_t *amounts, const json_t *base, const char
     return excess > 0 ? excess : 0;
 }
 
+void quota_add_excess(json_t *amounts, const json_t *base, json_t *used)
+{
+    JSON_OBJECT_FOREACH (resource, amount, amounts) {
+        const json_int_t before = quota_amount_of(used, resource),
+                         excess = quota_excess_of(amounts, base, resource);
+        (void)json_object_set_new(
+            used, resource,
+            json_integer(excess > INT64_MAX - before ? INT64_MAX : before + excess));
+    }
+}
+
 /* Returns true if `name` is the newest record of a slot that counts. */
 static bool is_counted(const struct control_workload *workload, const struct record_name *name)
 {
@@ -60,12 +71,6 @@ void admission_add_usage(const struct control *control, const struct store *stor
             amounts = quota_usage_of(quota, record.workload);
             mutation = record.mutation;
         }
-        JSON_OBJECT_FOREACH (resource, amount, amounts) {
-            const json_int_t before = quota_amount_of(used, resource),
-                             excess = quota_excess_of(amounts, base, resource);
-            (void)json_object_set_new(
-                used, resource,
-                json_integer(excess > INT64_MAX - before ? INT64_MAX : before + excess));
-        }
+        quota_add_excess(amounts, base, used);
     }
 }

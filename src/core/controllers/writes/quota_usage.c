@@ -14,7 +14,9 @@
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
+#include "model/pod/sizes.h"
 #include "store/count.h"
+#include "store/pod_phase.h"
 
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define PVCS_COUNTED_MAX 20000
@@ -203,11 +205,54 @@ static void add(struct tally *tally, const struct model_quota_object *object)
     }
 }
 
+/* As in Kubernetes, a pod uses the largest of its three sizes (pods/resize.h). `pod` is its object.
+ */
+static bool raise_sizes(void *pod, const struct wire_assignment *assignment)
+{
+    const struct wire_resize *resize = &assignment->resize;
+    const json_t *init = field_at(pod, "spec.initContainers");
+    for (size_t i = 0; i < resize->sizes_count; i++) {
+        json_t *container =
+            i < json_array_size(init)
+                ? json_array_get(init, i)
+                : json_array_get(field_at(pod, "spec.containers"), i - json_array_size(init));
+        struct container_size size = container_size_max(model_container_size(container),
+                                                        CONTAINER_SIZE_OF(resize->sizes[i]));
+        if (i < assignment->containers_count)
+            size = container_size_max(size, CONTAINER_SIZE_OF(assignment->containers[i].size));
+        if (container != NULL)
+            model_container_set_size(container, size);
+    }
+    return true;
+}
+
+/* Counts what a resized pod uses beyond its template. A smaller pod frees nothing, because its
+ * replacement needs the template's size. */
+static void add_growth(struct tally *tally, struct bytes body, const struct model_mirror *mirror)
+{
+    const struct wire_assignment *assignment =
+        store_assignment_of_pod(tally->view->store, mirror->pod_uid);
+    if (assignment == NULL || phase_is_final(assignment->phase))
+        return;
+    json_auto_t *json = model_outline_parse(body);
+    const struct model_quota_object pod = {.info = tally->info, .json = json, .pods_count = 1};
+    (void)raise_sizes(json, assignment);
+    const struct bytes version = control_assignment_body(tally->control, tally->view, assignment);
+    for (size_t i = 0; i < json_array_size(tally->quotas); i++) {
+        const json_t *quota = json_array_get(tally->quotas, i);
+        json_auto_t *amounts = json_object(), *base = quota_usage_of(quota, version);
+        model_quota_add(quota, &pod, 1, amounts);
+        quota_add_excess(amounts, base, json_array_get(tally->used, i));
+    }
+}
+
 /* A workload's pod counts toward the workload. A finalizer lets the pod outlast its replacement, so
  * its object counts from then on, and so does the pod between its deletion and its exit. */
 static void add_mirror(struct tally *tally, struct bytes body, const struct model_mirror *mirror)
 {
     const struct model_deletion deletion = model_deletion_of(body);
+    if (mirror->edits_count > 0 && !deletion.marked)
+        add_growth(tally, body, mirror);
     if (!deletion.has_finalizers)
         return;
     struct model_quota_object pod = {
@@ -236,6 +281,8 @@ static void add_body(struct tally *tally, const char *key, struct bytes body,
     bool finished = stored != NULL && is_finished(tally, stored);
     object.is_only_object = finished && info->standalone;
     object.pods_count = finished ? object.is_only_object : pods_count(tally, key, json, stored);
+    if (info->standalone && stored != NULL && stored->generation > 1)
+        store_each_assignment_of(tally->view->store, stored->uid, raise_sizes, json);
     if (info->autoscales)
         note_autoscaler(tally, json);
     add(tally, &object);

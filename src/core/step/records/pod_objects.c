@@ -123,6 +123,9 @@ void pods_update_tag(struct wire_assignment *tag, const struct wire_assignment *
         tag->attempt = 0; /* The pod has left its gang. */
     tag->has_requests = last->has_requests;
     tag->requests = last->requests;
+    tag->has_resize = last->has_resize;
+    tag->resize = last->resize;
+    tag->observed_generation = last->observed_generation;
     tag->slot = last->slot;
     tag->pod_name = last->pod_name;
     tag->separate_uid = last->separate_uid;

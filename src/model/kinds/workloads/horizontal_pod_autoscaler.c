@@ -7,8 +7,10 @@
 #include "kinds/common.h"
 #include "kinds/removed_versions.h"
 #include "model/decode/workload.h"
+#include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"
 #include "model/schema/limits.h"
+#include "validation/formats.h"
 
 #define NOT_SCALABLE "must be a scalable kind, such as Deployment in apps/v1"
 
@@ -64,8 +66,10 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
 }
 
 /* The member of a metric for each of `metric_types`. */
-static const char *const metric_types[] = {"Resource", "Object", "Pods", "External", NULL};
-static const char *const metric_sources[] = {"resource", "object", "pods", "external"};
+static const char *const metric_types[] = {"Resource",          "Object", "Pods", "External",
+                                           "ContainerResource", NULL};
+static const char *const metric_sources[] = {"resource", "object", "pods", "external",
+                                             "containerResource"};
 
 static void check_metric(struct model_checker *checker, json_t *object,
                          const struct model_path *path)
@@ -261,6 +265,7 @@ static const struct model_schema_field target[] = {
 static const struct model_schema_object schema_target = {"MetricTarget", target,
                                                          MODEL_COUNT(target), check_target};
 
+/* A ContainerResourceMetricSource is a ResourceMetricSource with the last field. */
 static const struct model_schema_field resource[] = {
     {.name = "name", MODEL_ONE_OF(resources), .required = true, .if_invalid = MODEL_TOLERATED},
     {.name = "target",
@@ -269,9 +274,25 @@ static const struct model_schema_field resource[] = {
      .if_missing = MODEL_CAUSES(MODEL_AT("target.type", REQUIRED, NULL),
                                 MODEL_AT("target.type", INVALID, TARGET_TYPES),
                                 MODEL_AT("target.averageUtilization", REQUIRED, NULL))},
+    {.name = "container",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_LABEL_NAME,
+     .required = true},
 };
 static const struct model_schema_object schema_resource = {"ResourceMetricSource", resource,
-                                                           MODEL_COUNT(resource), NULL};
+                                                           MODEL_COUNT(resource) - 1, NULL};
+
+static void check_container_resource(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path)
+{
+    const char *name = field_text(object, "name");
+    if (name[0] != '\0' && !model_format_fits(MODEL_FORMAT_RESOURCE, name))
+        model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_INVALID,
+                           "must be the name of a container's resource");
+}
+
+static const struct model_schema_object schema_container_resource = {
+    "ContainerResourceMetricSource", resource, MODEL_COUNT(resource), check_container_resource};
 
 static const struct model_schema_object schema_described = {
     "CrossVersionObjectReference", reference, MODEL_COUNT(reference), NULL};
@@ -318,14 +339,14 @@ static const struct model_schema_field metric[] = {
      MODEL_ONE_OF(metric_types),
      .required = true,
      .if_missing =
-         MODEL_CAUSES(MODEL_AS(REQUIRED), MODEL_AT("type", NOT_SUPPORTED,
-                                                   "must be Resource, Object, Pods or External"))},
+         MODEL_CAUSES(MODEL_AS(REQUIRED),
+                      MODEL_AT("type", NOT_SUPPORTED,
+                               "must be Resource, ContainerResource, Object, Pods or External"))},
     {.name = "object", MODEL_OBJECT(schema_object_source)},
     {.name = "pods", MODEL_OBJECT(schema_pods)},
     {.name = "resource", MODEL_OBJECT(schema_resource)},
     {.name = "external", MODEL_OBJECT(schema_external)},
-    {.name = "containerResource",
-     MODEL_REJECT("usage is measured per pod, not per container; use resource")},
+    {.name = "containerResource", MODEL_OBJECT(schema_container_resource)},
 };
 static const struct model_schema_object schema_metric = {"MetricSpec", metric, MODEL_COUNT(metric),
                                                          check_metric};

@@ -128,6 +128,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 {
     json_t *was = json_object_get(before, "spec"), *is = json_object_get(after, "spec");
     undo_allowed(was, is);
+    model_check_app_armor_update(checker, before, after);
     if (!json_equal(was, is))
         report_difference(checker, was, is, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
 }

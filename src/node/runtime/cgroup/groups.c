@@ -286,7 +286,8 @@ void groups_leaf_name(char *text, size_t size_bytes, const char *container, uint
     snprintf(text, size_bytes, "%s.%u", container, attempt);
 }
 
-int groups_create_pod(const struct groups *groups, const char *pod_id, struct error *error)
+int groups_create_pod(const struct groups *groups, const char *pod_id,
+                      const struct runtime_resources *resources, struct error *error)
 {
     char name[GROUPS_NAME_BYTES_MAX];
     if (!groups->is_open)
@@ -296,7 +297,9 @@ int groups_create_pod(const struct groups *groups, const char *pod_id, struct er
     if (groups_create(groups, name, GROUPS_USED_V1, NULL, 0, error) < 0)
         return -1;
     groups_name(groups, pod_id, "_pause", name);
-    return groups_create(groups, name, GROUPS_V2, NULL, 0, error);
+    return groups_create(groups, name, GROUPS_V2, NULL, 0, error) < 0
+               ? -1
+               : groups_resize(groups, pod_id, NULL, resources, error);
 }
 
 bool groups_directory(const struct groups *groups, const char *controller, const char *pod_id,

@@ -64,8 +64,14 @@ int groups_open(struct groups *groups, struct error *error);
  * still running. */
 int groups_remove_all(struct groups *groups);
 
-/* Creates the cgroups of a pod and its pause process, unless they exist. */
-int groups_create_pod(const struct groups *groups, const char *pod_id, struct error *error);
+/* Creates the cgroups of a pod and its pause process, unless they exist, and sets the pod's CPU
+ * weight and limits. */
+int groups_create_pod(const struct groups *groups, const char *pod_id,
+                      const struct runtime_resources *resources, struct error *error);
+/* Sets the CPU and memory of a container's cgroup, or of the pod's if `leaf` is NULL. Fails with
+ * ERROR_CONFLICT, and changes nothing, if the memory in use exceeds the limit. */
+int groups_resize(const struct groups *groups, const char *pod_id, const char *leaf,
+                  const struct runtime_resources *resources, struct error *error);
 /* Creates a container's cgroup with its limits and device allowlist. Fails with ERROR_UNSUPPORTED
  * if a limit needs a missing controller. */
 int groups_create_container(const struct groups *groups, const char *pod_id, const char *leaf,

@@ -66,21 +66,42 @@ static void allow_devices(const struct runtime_container *container, struct limi
     }
 }
 
+static void add_size_v1(struct list *list, const struct runtime_resources *resources)
+{
+    add(list, "cpu", "cpu.shares", "%llu", (unsigned long long)shares_of(resources));
+    if (resources->cpu_limit_milli > 0)
+        add(list, "cpu", "cpu.cfs_quota_us", "%llu", (unsigned long long)quota_of(resources))
+            ->is_limit = true;
+    if (resources->memory_limit_bytes > 0) {
+        unsigned long long bytes = resources->memory_limit_bytes;
+        add(list, "memory", "memory.limit_in_bytes", "%llu", bytes)->is_limit = true;
+        /* Disable swap by giving memory plus swap the same limit as memory. The file exists only
+         * with swap accounting. */
+        add(list, "memory", "memory.memsw.limit_in_bytes", "%llu", bytes)->is_optional = true;
+    }
+}
+
+static void add_size_v2(struct list *list, const struct runtime_resources *resources)
+{
+    /* Convert shares to a weight with the formula of runc and systemd, so that ratios match
+     * theirs. */
+    unsigned long long weight = 1 + (shares_of(resources) - 2) * 9999 / 262142;
+    add(list, "cpu", "cpu.weight", "%llu", weight);
+    if (resources->cpu_limit_milli > 0)
+        add(list, "cpu", "cpu.max", "%llu %d", (unsigned long long)quota_of(resources), PERIOD_US)
+            ->is_limit = true;
+    if (resources->memory_limit_bytes > 0) {
+        add(list, "memory", "memory.max", "%llu", (unsigned long long)resources->memory_limit_bytes)
+            ->is_limit = true;
+        add(list, "memory", "memory.swap.max", "0")->is_optional = true;
+    }
+}
+
 size_t limits_v1(const struct runtime_container *container, struct limit_value *ret_values)
 {
     const struct runtime_resources *resources = &container->resources;
     struct list list = {ret_values, 0};
-    add(&list, "cpu", "cpu.shares", "%llu", (unsigned long long)shares_of(resources));
-    if (resources->cpu_limit_milli > 0)
-        add(&list, "cpu", "cpu.cfs_quota_us", "%llu", (unsigned long long)quota_of(resources))
-            ->is_limit = true;
-    if (resources->memory_limit_bytes > 0) {
-        unsigned long long bytes = resources->memory_limit_bytes;
-        add(&list, "memory", "memory.limit_in_bytes", "%llu", bytes)->is_limit = true;
-        /* Disable swap by giving memory plus swap the same limit as memory. The file exists only
-         * with swap accounting. */
-        add(&list, "memory", "memory.memsw.limit_in_bytes", "%llu", bytes)->is_optional = true;
-    }
+    add_size_v1(&list, resources);
     add(&list, "pids", "pids.max", "%u", pids_of(resources));
     if (!container->privileged) {
         add(&list, "devices", "devices.deny", "a");
@@ -89,25 +110,37 @@ size_t limits_v1(const struct runtime_container *container, struct limit_value *
     return list.count;
 }
 
+/* Kills the whole container on OOM, as Kubernetes does. */
+static void add_oom_group(struct list *list, const struct runtime_resources *resources)
+{
+    if (resources->memory_limit_bytes > 0)
+        add(list, "memory", "memory.oom.group", "1")->is_optional = true;
+}
+
 size_t limits_v2(const struct runtime_container *container, struct limit_value *ret_values)
 {
     const struct runtime_resources *resources = &container->resources;
     struct list list = {ret_values, 0};
-    /* Convert shares to a weight with the formula of runc and systemd, so that ratios match
-     * theirs. */
-    unsigned long long weight = 1 + (shares_of(resources) - 2) * 9999 / 262142;
-    add(&list, "cpu", "cpu.weight", "%llu", weight);
-    if (resources->cpu_limit_milli > 0)
-        add(&list, "cpu", "cpu.max", "%llu %d", (unsigned long long)quota_of(resources), PERIOD_US)
-            ->is_limit = true;
-    if (resources->memory_limit_bytes > 0) {
-        add(&list, "memory", "memory.max", "%llu",
-            (unsigned long long)resources->memory_limit_bytes)
-            ->is_limit = true;
-        add(&list, "memory", "memory.swap.max", "0")->is_optional = true;
-        /* Kill the whole container on OOM, as Kubernetes does. */
-        add(&list, "memory", "memory.oom.group", "1")->is_optional = true;
-    }
+    add_size_v2(&list, resources);
+    add_oom_group(&list, resources);
     add(&list, "pids", "pids.max", "%u", pids_of(resources));
+    return list.count;
+}
+
+size_t limits_of_size(const struct runtime_resources *resources, bool is_v2, bool is_container,
+                      struct limit_value *ret_values)
+{
+    struct list list = {ret_values, 0};
+    const char *none = is_v2 ? "max" : "-1";
+    /* In v1, memory plus swap can never be limited to less than memory, so lift that first. */
+    if (!is_v2 && is_container)
+        add(&list, "memory", "memory.memsw.limit_in_bytes", "%s", none)->is_optional = true;
+    (is_v2 ? add_size_v2 : add_size_v1)(&list, resources);
+    if (is_v2 && is_container)
+        add_oom_group(&list, resources);
+    if (is_container && resources->cpu_limit_milli == 0)
+        add(&list, "cpu", is_v2 ? "cpu.max" : "cpu.cfs_quota_us", "%s", none);
+    if (is_container && resources->memory_limit_bytes == 0)
+        add(&list, "memory", is_v2 ? "memory.max" : "memory.limit_in_bytes", "%s", none);
     return list.count;
 }

@@ -2,6 +2,7 @@
 #ifndef SHOAL_RUNTIME_CGROUP_LIMITS_H
 #define SHOAL_RUNTIME_CGROUP_LIMITS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -22,5 +23,9 @@ struct limit_value {
  * LIMIT_VALUES_MAX, which must be written in order. */
 size_t limits_v1(const struct runtime_container *container, struct limit_value *ret_values);
 size_t limits_v2(const struct runtime_container *container, struct limit_value *ret_values);
+/* Likewise, but only for CPU and memory, and for a cgroup that exists: that of a container, whose
+ * earlier limits are replaced, or that of a pod, whose limits never change. */
+size_t limits_of_size(const struct runtime_resources *resources, bool is_v2, bool is_container,
+                      struct limit_value *ret_values);
 
 #endif

@@ -148,7 +148,7 @@ static int attach(const struct launch_container *launch, struct setup_binds *bin
 {
     const struct launch_bind *bind = &launch->binds[index];
     int flags = (bind->read_only && !is_restricted_late(bind) ? TREE_READ_ONLY : 0) |
-                (bind->recursive ? TREE_RECURSIVE : 0) |
+                (bind->recursive ? TREE_RECURSIVE : 0) | (bind->is_private ? TREE_PRIVATE : 0) |
                 (launch->container.privileged || bind->allows_devices ? 0 : TREE_NO_DEVICES);
     int fd = binds->fds[index];
     if (is_copied_late(launch, bind, fd)) {

@@ -121,6 +121,16 @@ static int enter_users(const struct confinement *confinement, int users_fd,
     return 0;
 }
 
+static int report_ready(int error_fd, const struct passwd_identity *identity,
+                        struct step_failure *failure)
+{
+    char message[1 + RUNTIME_USER_BYTES_MAX] = {CHILD_READY_AS};
+    passwd_format(identity, message + 1);
+    return write(error_fd, message, sizeof(message)) == sizeof(message)
+               ? 0
+               : step_fail(failure, STEP_EXEC, errno, "report");
+}
+
 /* Performs the last setup steps, inside the container's mounts: user, limits, seccomp and
  * capabilities. */
 static int confine(const struct runtime_container *container, const struct confinement *confinement,
@@ -139,10 +149,8 @@ static int confine(const struct runtime_container *container, const struct confi
          setup_seccomp(confinement->bpf, confinement->bpf_bytes, failure) < 0) ||
         setup_identity(&identity, confinement->caps_mask, container->no_new_privs, failure) < 0)
         return -1;
-    if (write(fds->error_fd, &(char){CHILD_READY}, 1) != 1)
-        return step_fail(failure, STEP_EXEC, errno, "report");
     *ret_identity = identity;
-    return 0;
+    return report_ready(fds->error_fd, &identity, failure);
 }
 
 /* Executes the container's command. Returns only on failure. */

@@ -22,6 +22,8 @@ struct child_fds {
 };
 
 #define CHILD_READY '+'
+/* Like CHILD_READY, but the same write adds the process's user in RUNTIME_USER_BYTES_MAX bytes. */
+#define CHILD_READY_AS '*'
 
 _Noreturn void child_pod(const struct launch_pod *launch, const struct child_fds *fds);
 _Noreturn void child_container(const struct launch_container *launch, const struct child_fds *fds);

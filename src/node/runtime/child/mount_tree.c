@@ -30,7 +30,7 @@ static int restrict_by_remount(int fd, int flags)
 
 int tree_restrict(int fd, int flags)
 {
-    struct mount_attr attributes = {0};
+    struct mount_attr attributes = {.propagation = (flags & TREE_PRIVATE) ? MS_PRIVATE : 0};
     if (flags & TREE_READ_ONLY)
         attributes.attr_set |= MOUNT_ATTR_RDONLY;
     if (flags & TREE_NO_DEVICES)

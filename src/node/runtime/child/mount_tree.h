@@ -8,6 +8,7 @@ enum tree_flag {
     TREE_READ_ONLY = 1,
     TREE_NO_DEVICES = 2,
     TREE_RECURSIVE = 4,
+    TREE_PRIVATE = 8, /* Only with TREE_READ_ONLY, and ignored before Linux 5.12. */
 };
 
 /* Clones the mount at `fd`, including submounts with TREE_RECURSIVE. Returns -1 and sets errno on

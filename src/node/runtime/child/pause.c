@@ -3,11 +3,13 @@
  * select one of three modes:
  *
  * - pause: PID 1 of a pod. Holds its namespaces, reaps orphans and exits on SIGTERM.
- * - exec FD FILTER COUNT PATH... ARGUMENT...: runs the first executable one of COUNT paths and
- *   reports failure to FD (child/child.h). A nonzero FILTER is the descriptor of a seccomp program.
- *   It is installed last, so it need not allow the system calls used during setup.
- * - init FD FILTER COUNT PATH... ARGUMENT...: like exec, but in a child. The parent reaps, forwards
- *   all signals and exits with the child's status.
+ * - exec FD FILTER PROFILE COUNT PATH... ARGUMENT...: runs the first executable one of COUNT paths
+ * and reports failure to FD (child/child.h). A nonzero FILTER is the descriptor of a seccomp
+ * program. It is installed last, so it need not allow the system calls used during setup. PROFILE
+ * is
+ *   "" or the command that gives the program, but not this helper, an AppArmor profile.
+ * - init FD FILTER PROFILE COUNT PATH... ARGUMENT...: like exec, but in a child. The parent reaps,
+ * forwards all signals and exits with the child's status.
  *
  * Every container process starts through `exec` or `init`, so that its memory holds no host data by
  * the time other processes can read it. */
@@ -28,6 +30,7 @@
 #define SET_TERMINAL      0x540e /* TIOCSCTTY */
 #define CURRENT_DIR       (-100) /* AT_FDCWD */
 #define NO_ENTRY          2      /* ENOENT */
+#define WRITE_ONLY        1      /* O_WRONLY */
 #define NO_DIRECTORY      20
 #define BAD_LIBRARY       80
 #define FILTER_MODE       1     /* SECCOMP_SET_MODE_FILTER */
@@ -50,6 +53,7 @@ enum {
     CALL_SIGTIMEDWAIT = 128,
     CALL_PRCTL = 157,
     CALL_EXIT = 231,
+    CALL_OPENAT = 257,
     CALL_FACCESSAT = 269,
     CALL_SECCOMP = 317,
 };
@@ -72,6 +76,7 @@ enum {
     CALL_FCNTL = 25,
     CALL_IOCTL = 29,
     CALL_FACCESSAT = 48,
+    CALL_OPENAT = 56,
     CALL_CLOSE = 57,
     CALL_READ = 63,
     CALL_WRITE = 64,
@@ -190,6 +195,19 @@ static void confine(long error_fd, long filter_fd)
         fail(error_fd, STEP_SECCOMP, (int)-result, "the kernel rejected the seccomp filter");
 }
 
+/* Only the process that calls execve() can do this. No volume can cover /proc. */
+static void set_profile(long error_fd, const char *command)
+{
+    long length = 0;
+    while (command[length] != 0)
+        length++;
+    long fd = call4(CALL_OPENAT, CURRENT_DIR, (long)"/proc/self/attr/apparmor/exec", WRITE_ONLY, 0);
+    long result = fd < 0 ? fd : call4(CALL_WRITE, fd, (long)command, length, 0);
+    if (result != length)
+        fail(error_fd, STEP_IDENTITY, (int)-result, "cannot apply the AppArmor profile");
+    call4(CALL_CLOSE, fd, 0, 0, 0);
+}
+
 /* Refines an execve() error. Returns BAD_LIBRARY if the file exists but its interpreter does not,
  * and otherwise `errnum`. */
 static int explain(const char *path, int errnum)
@@ -217,8 +235,8 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
 {
     long error_fd = number_of(argv[1]);
     long filter_fd = number_of(argv[2]);
-    long count = number_of(argv[3]);
-    char *const *paths = argv + 4;
+    long count = number_of(argv[4]);
+    char *const *paths = argv + 5;
     char *const *arguments = paths + count;
     long pid = 0;
     call4(CALL_FCNTL, error_fd, SET_FD_FLAGS, CLOSE_ON_EXEC, 0);
@@ -235,6 +253,8 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
             call4(CALL_IOCTL, 0, SET_TERMINAL, 0, 0);
             set_signals(0);
         }
+        if (argv[3][0] != 0)
+            set_profile(error_fd, argv[3]);
         if (filter_fd != 0)
             confine(error_fd, filter_fd);
         execute(error_fd, count, paths, arguments, environment);

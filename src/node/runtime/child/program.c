@@ -156,21 +156,25 @@ int setup_exec(const struct runtime_container *container, const struct setup_pro
                const struct child_fds *fds, struct step_failure *failure)
 {
     char error_fd[16], filter[16], paths_count[16];
+    char profile[POD_APP_ARMOR_BYTES_MAX + 8] = "";
     char *paths[PATHS_MAX];
     char **environment = build_environment(container, how->hostname, how->home);
     size_t count = list_paths(container, how->path != NULL ? how->path : container->argv[0], paths);
-    char **argv = MEM_NEW_ARRAY(char *, container->argv_count + count + 5);
+    char **argv = MEM_NEW_ARRAY(char *, container->argv_count + count + 6);
     size_t at = 0;
     int filter_fd = write_filter(how);
     if (filter_fd < 0)
         return step_fail(failure, STEP_SECCOMP, errno,
                          "cannot pass the seccomp filter to the container process");
     snprintf(filter, sizeof(filter), "%d", filter_fd);
+    if (container->app_armor != NULL)
+        snprintf(profile, sizeof(profile), "exec %s", container->app_armor);
     snprintf(error_fd, sizeof(error_fd), "%d", fds->error_fd);
     snprintf(paths_count, sizeof(paths_count), "%zu", count);
     argv[at++] = mem_strdup(how->with_init ? "init" : "exec");
     argv[at++] = error_fd;
     argv[at++] = filter;
+    argv[at++] = profile;
     argv[at++] = paths_count;
     for (size_t i = 0; i < count; i++)
         argv[at++] = paths[i];

@@ -8,7 +8,7 @@ struct exec_job {
     struct worker_job job;
     struct action_run *run;
     const struct managed_pod *pod;
-    const struct runtime_container *container;
+    struct runtime_container container; /* A shallow copy. */
     const struct runtime_action *action;
     const char *what;
     uint32_t attempt;
@@ -27,7 +27,7 @@ static void run_exec(struct worker_job *worker_job)
     struct arena arena;
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     struct launch_exec launch = {.pod_id = job->pod->spec.id,
-                                 .container_name = job->container->name,
+                                 .container_name = job->container.name,
                                  .attempt = job->attempt,
                                  .users_base = job->pod->spec.users_base,
                                  .timeout_ms = job->timeout_ms,
@@ -35,7 +35,7 @@ static void run_exec(struct worker_job *worker_job)
                                  .streams = job->streams};
     launch.streams.tenant = session_tenant(job->pod);
     struct filter filter;
-    job->failed = filter_choose(job->pod, job->container,
+    job->failed = filter_choose(job->pod, &job->container,
                                 job->copy == RUNTIME_COPY_NONE ? FILTER_ENTER : FILTER_COPY,
                                 &filter, &job->error) < 0;
     if (job->failed) {
@@ -51,7 +51,7 @@ static void run_exec(struct worker_job *worker_job)
     else if (job->copy == RUNTIME_COPY_IN)
         launch.copy_in = job->action->argv[1];
     arena_init(&arena, 0);
-    launch.container = *job->container;
+    launch.container = job->container;
     launch.container.argv = job->action->argv;
     launch.container.argv_count = job->action->argv_count;
     launch.container.mounts_count = launch.container.hooks_count = 0;
@@ -61,7 +61,7 @@ static void run_exec(struct worker_job *worker_job)
         launch_add_term(&arena, &launch.container);
     launch.container.layers_count = 0;
     launch.hostname = launch_hostname(job->pod, &arena);
-    groups_leaf_name(leaf, sizeof(leaf), job->container->name, job->attempt);
+    groups_leaf_name(leaf, sizeof(leaf), job->container.name, job->attempt);
     job->failed = groups_create_exec(&runtime->groups, &arena, job->pod->spec.id, leaf, job->what,
                                      &launch.cgroups, &launch.own_cgroup, &job->error) < 0;
     /* Never kill a session's cgroup: sessions share it, and their background processes may outlive
@@ -96,7 +96,7 @@ void job_exec(struct action_run *run)
     *job = (struct exec_job){.job = {.run = run_exec, .done = done_exec},
                              .run = run,
                              .pod = container->pod,
-                             .container = container_spec(container),
+                             .container = *container_spec(container),
                              .action = run->action,
                              .what = run->what,
                              .attempt = container_record(container)->attempt,

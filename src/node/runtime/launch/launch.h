@@ -49,7 +49,8 @@ struct launch_bind {
     const char *sub_path; /* Path in `source`, created if missing; may be NULL. */
     const char *target;   /* Absolute path in the container. */
     bool read_only;
-    bool recursive; /* Include submounts. */
+    bool recursive;  /* Include submounts. */
+    bool is_private; /* Exclude those that appear later. */
     /* Skip ID mapping, because the files already have shifted IDs or their owner does not
      * matter. */
     bool has_node_ids;

@@ -213,6 +213,7 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
         *bind = (struct launch_bind){.sub_path = with_address(arena, mount->sub_path, address),
                                      .target = mount->target,
                                      .read_only = mount->read_only,
+                                     .is_private = mount->recursion != RUNTIME_RECURSION_DEFAULT,
                                      .propagation = mount->propagation};
         set_source(pod, arena, mount->volume, bind);
     }

@@ -149,6 +149,7 @@ static void adopt_container(struct managed_container *container,
         return;
     }
     container->started_wall_ms = from->started_wall_ms;
+    container_set_user(container, from->user);
     if (from->has_exited) {
         struct container_exit end;
         calls_read_exit(from->wait_status, from->exited_wall_ms, &from->failure, &end);

@@ -50,6 +50,8 @@ void container_fini(struct managed_container *container)
         shim_client_forget(runtime_of(container)->client, container);
     meter_fini(&container->meter);
     mem_free(container->termination_message);
+    mem_free(container->user);
+    mem_free(container->resize_error);
 }
 
 bool container_is_settled(const struct managed_container *container)
@@ -100,6 +102,7 @@ void container_start(struct managed_container *container)
     record->ended = false;
     record->final = false;
     record->startup_passed = record->ready = false;
+    record->size = CONTAINER_SIZE_OF(container_spec(container)->resources);
     container->reason[0] = 0;
     container->message[0] = 0;
     container->stop_reason[0] = 0;
@@ -146,6 +149,14 @@ void container_set_running(struct managed_container *container, pid_t pid,
         deadline_cancel(&runtime_of(container)->deadlines, &container->timer);
     probes_start(container, pid == 0);
     managed_pod_mark_dirty(container->pod);
+    resize_check(container->pod);
+}
+
+void container_set_user(struct managed_container *container, const char *user)
+{
+    mem_free(container->user);
+    container->user =
+        user != NULL ? mem_strndup(user, strnlen(user, RUNTIME_USER_BYTES_MAX - 1)) : NULL;
 }
 
 void container_on_exited(struct managed_container *container, const struct container_exit *end)
@@ -210,7 +221,8 @@ static bool runs_again(const struct managed_container *container)
         return false;
     if (spec->sidecar)
         return !managed_pod_main_finished(pod);
-    return decide_restart(pod->spec.restart_policy, spec->init_container,
+    return resize_needs_restart(container) ||
+           decide_restart(pod->spec.restart_policy, spec->init_container,
                           container_record(container)->last.exit_code);
 }
 
@@ -224,7 +236,7 @@ void container_finished(struct managed_container *container, uint32_t epoch, boo
     record_exit(container, had_oom_kills, last_line);
     bool again = runs_again(container);
     uint32_t delay_ms = 0;
-    if (again) {
+    if (again && !resize_needs_restart(container)) {
         struct backoff backoff = {record->backoff_ms};
         wall_ms_t ended_ms = container->end.wall_ms;
         uint64_t ran_ms = container->end.never_started || ended_ms < container->started_wall_ms

@@ -59,6 +59,7 @@ struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtim
     deadline_init(&managed->timer, on_timer, managed);
     deadline_init(&managed->transient_timer, on_slow_start, managed);
     deadline_init(&managed->active_deadline, on_active_deadline, managed);
+    deadline_init(&managed->resize_timer, resize_on_timer, managed);
     for (size_t i = 0; i < managed->spec.containers_count; i++)
         container_init(&managed->containers[i], managed, i);
     struct managed_pod *other = RB_INSERT(pod_tree, &runtime->pods, managed);
@@ -84,6 +85,7 @@ void managed_pod_free(struct managed_pod *pod)
     RB_REMOVE(pod_tree, &runtime->pods, pod);
     runtime->pods_count--;
     history_fini(&pod->history);
+    resize_fini(pod);
     open_requests_free(pod->open_requests);
     mem_free(pod->containers);
     mem_free(pod->record.containers);
@@ -291,6 +293,7 @@ void managed_pod_check(struct managed_pod *pod)
             managed_pod_clear(pod);
         return;
     }
+    resize_check(pod);
     if (start_init_containers(pod))
         for (size_t i = 0; i < pod->spec.containers_count; i++)
             if (!pod->spec.containers[i].init_container &&

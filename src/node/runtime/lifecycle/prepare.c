@@ -10,6 +10,7 @@
 #include "codecs.h"
 #include "common/fs.h"
 #include "common/netns.h"
+#include "launch/confinement.h"
 #include "launch/host_devices.h"
 #include "launch/launch_build.h"
 #include "logs/log_history.h"
@@ -25,6 +26,7 @@ struct prepare_pod_job {
     struct managed_pod *pod;
     uint32_t epoch;
     bool is_new;
+    struct runtime_resources resources;
     struct buf contents; /* The spec of a new pod, or else the record. */
     struct volume_job *volume_job;
     struct error error;
@@ -88,10 +90,11 @@ static void run_prepare_pod(struct worker_job *worker_job)
 {
     struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
     struct managed_pod *pod = job->pod;
-    job->failed = job->failed || create_directories(pod, &job->error) < 0 ||
-                  log_layout_create(pod, &job->error) < 0 || volumes_create(pod, &job->error) < 0 ||
-                  write_etc_if_unattached(pod, &job->error) < 0 ||
-                  groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
+    job->failed =
+        job->failed || create_directories(pod, &job->error) < 0 ||
+        log_layout_create(pod, &job->error) < 0 || volumes_create(pod, &job->error) < 0 ||
+        write_etc_if_unattached(pod, &job->error) < 0 ||
+        groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->resources, &job->error) < 0;
     if (!job->failed)
         job->volume_job = volume_job_new(pod);
 }
@@ -133,6 +136,7 @@ void job_prepare_pod(struct managed_pod *pod)
     job->pod = pod;
     job->epoch = pod->epoch;
     job->is_new = !pod->stored;
+    job->resources = pod->spec.resources;
     if (job->is_new)
         encode_spec(pod, &job->contents);
     else
@@ -195,6 +199,8 @@ void job_attach(struct managed_pod *pod)
 struct prepare_container_job {
     struct worker_job job;
     struct managed_container *container;
+    struct runtime_container spec; /* A shallow copy. */
+    uint32_t shim_protocol;
     uint32_t epoch;
     uint32_t attempt;
     struct buf record;
@@ -235,7 +241,7 @@ static int create_layer(const struct managed_pod *pod, const struct runtime_cont
 static int prepare_logs(struct prepare_container_job *job, struct error *error)
 {
     const struct managed_pod *pod = job->container->pod;
-    const struct runtime_container *container = container_spec(job->container);
+    const struct runtime_container *container = &job->spec;
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     snprintf(text, sizeof(text), "logs/%s", container->name);
     if (log_layout_create(pod, error) < 0 || create_directory(pod, text, 0750, error) < 0)
@@ -289,14 +295,15 @@ static void run_prepare_container(struct worker_job *worker_job)
 {
     struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
     const struct managed_pod *pod = job->container->pod;
-    struct runtime_container resolved = *container_spec(job->container);
+    struct runtime_container resolved = job->spec;
     const struct runtime_container *container = &resolved;
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     struct arena arena;
     arena_init(&arena, 0);
     groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
     job->failed =
-        job->failed || host_devices_resolve(&resolved, &arena, &job->error) < 0 ||
+        job->failed || confinement_prepare(container, job->shim_protocol, &job->error) < 0 ||
+        host_devices_resolve(&resolved, &arena, &job->error) < 0 ||
         create_layer(pod, container, &job->error) < 0 || prepare_logs(job, &job->error) < 0 ||
         create_message_file(pod, container->name, &job->error) < 0 ||
         groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container, &job->error) <
@@ -332,6 +339,8 @@ void job_prepare_container(struct managed_container *container)
                                    .run = run_prepare_container,
                                    .done = done_prepare_container};
     job->container = container;
+    job->spec = *container_spec(container);
+    job->shim_protocol = container->pod->runtime->shim_protocol;
     job->epoch = container->epoch;
     job->attempt = container_record(container)->attempt;
     job->logs = log_archive_describe(container->pod);

@@ -23,6 +23,7 @@ struct container_record {
     uint32_t backoff_ms; /* See `struct backoff`. */
     bool has_last;
     struct runtime_termination last;
+    struct container_size size; /* Of this attempt's cgroup. Valid if the pod `is_resized`. */
 };
 
 struct pod_record {

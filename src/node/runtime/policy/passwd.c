@@ -184,8 +184,19 @@ int passwd_resolve(const struct passwd_files *files, const struct runtime_contai
     add_group(&identity, identity.gid);
     for (size_t i = 0; i < container->groups_count; i++)
         add_group(&identity, container->groups[i]);
-    if (name[0] != 0)
+    if (name[0] != 0 && !container->has_strict_groups)
         add_memberships(files, name, &identity);
     *ret_identity = identity;
     return 0;
+}
+
+void passwd_format(const struct passwd_identity *identity, char text[static RUNTIME_USER_BYTES_MAX])
+{
+    size_t length =
+        (size_t)snprintf(text, RUNTIME_USER_BYTES_MAX, "%u %u", identity->uid, identity->gid);
+    for (size_t i = 0; i < identity->groups_count && length < RUNTIME_USER_BYTES_MAX; i++)
+        length += (size_t)snprintf(text + length, RUNTIME_USER_BYTES_MAX - length, " %u",
+                                   identity->groups[i]);
+    if (length >= RUNTIME_USER_BYTES_MAX)
+        text[0] = '\0';
 }

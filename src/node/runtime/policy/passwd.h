@@ -34,5 +34,8 @@ struct passwd_identity {
  * ERROR_INVALID for an unknown name or a runAsNonRoot violation. */
 int passwd_resolve(const struct passwd_files *files, const struct runtime_container *container,
                    struct passwd_identity *ret_identity, struct error *error);
+/* Writes "UID GID GROUP...", or "" if that does not fit. */
+void passwd_format(const struct passwd_identity *identity,
+                   char text[static RUNTIME_USER_BYTES_MAX]);
 
 #endif

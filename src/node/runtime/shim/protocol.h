@@ -12,8 +12,10 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
-#define SHIM_PROTOCOL        2
-#define SHIM_PROTOCOL_HOOKS  2 /* The first with SHIM_START_WITH_HOOKS. */
+#define SHIM_PROTOCOL       3
+#define SHIM_PROTOCOL_HOOKS 2 /* The first with SHIM_START_WITH_HOOKS. */
+#define SHIM_PROTOCOL_CONFINES                                                                     \
+    3 /* The first with `app_armor`, `has_strict_groups` and `is_private`. */
 #define SHIM_PODS_MAX        4096
 #define SHIM_FRAME_BYTES_MAX ((size_t)4 << 20)
 #define SHIM_HEADER_BYTES    4
@@ -49,7 +51,7 @@ enum shim_message_type {
     SHIM_POD_EXITED, /* pod_id, failure. The pause process exited unexpectedly. */
     /* An exec exited. Fields: call_id, wait_status, timed_out, output, failure. */
     SHIM_EXEC_EXITED,
-    SHIM_STARTED,     /* pod_id, name, attempt. The container reached execve(). */
+    SHIM_STARTED,     /* pod_id, name, attempt, user. The container reached execve(). */
     SHIM_POD_STARTED, /* pod_id. The sandbox is ready. */
 };
 
@@ -68,6 +70,7 @@ struct shim_container_entry {
     bool has_exited;
     int wait_status;
     uint64_t started_wall_ms, exited_wall_ms;
+    const char *user;
     struct shim_failure failure;
 };
 
@@ -89,6 +92,7 @@ struct shim_message {
     struct bytes body; /* An encoded launch spec. */
     const char *pod_id;
     const char *name; /* The container's name. */
+    const char *user; /* As in `struct runtime_container_status`. */
     uint32_t attempt;
     pid_t pid;
     int signal;

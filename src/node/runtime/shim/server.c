@@ -68,7 +68,8 @@ static struct shim_container_entry list_instance(struct instance *instance, size
                                          .pid = process->pid,
                                          .started_wall_ms = process->started_wall_ms,
                                          .ready = process->ready};
-    *list_bytes += sizeof(entry) + strlen(entry.name);
+    entry.user = *list_bytes < SHIM_FRAME_BYTES_MAX / 4 ? process->user : "";
+    *list_bytes += sizeof(entry) + strlen(entry.name) + strlen(entry.user);
     if (process->pid != 0)
         return entry;
     entry.has_exited = true;

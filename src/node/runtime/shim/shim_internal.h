@@ -45,6 +45,7 @@ struct process {
     /* The error pipe, which is read while the process starts. */
     struct watch start;
     bool ready; /* The process reached execve(). */
+    char user[RUNTIME_USER_BYTES_MAX];
     size_t failure_bytes;
     struct step_failure failure;
 };

@@ -53,6 +53,7 @@ static void report_started(struct shim *shim, struct process *process)
         serve_send(shim, &(struct shim_message){.type = SHIM_STARTED,
                                                 .pod_id = instance->pod->id,
                                                 .name = instance->name,
+                                                .user = process->user,
                                                 .attempt = instance->attempt});
     } else if (process->kind == PROCESS_POD) {
         const struct pod *pod = PROCESS_OWNER(process, struct pod);
@@ -84,6 +85,11 @@ static bool read_start(struct process *process)
         if (!process->ready && process->failure_bytes == 0 && bytes[0] == CHILD_READY) {
             process->ready = true;
             at = 1;
+        } else if (!process->ready && process->failure_bytes == 0 && bytes[0] == CHILD_READY_AS &&
+                   (size_t)count > sizeof(process->user)) {
+            memcpy(process->user, bytes + 1, sizeof(process->user) - 1);
+            process->ready = true;
+            at = 1 + sizeof(process->user);
         }
         size_t free_bytes = sizeof(process->failure) - process->failure_bytes;
         size_t taken = (size_t)count - at < free_bytes ? (size_t)count - at : free_bytes;

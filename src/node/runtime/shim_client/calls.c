@@ -151,6 +151,7 @@ static void on_container_event(struct managed_pod *pod, const struct shim_messag
     if (container == NULL || container_record(container)->attempt != event->attempt)
         return;
     if (event->type == SHIM_STARTED) {
+        container_set_user(container, event->user);
         container_set_running(container, 0, 0);
     } else {
         struct container_exit end;

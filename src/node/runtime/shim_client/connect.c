@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "base/integer.h"
 #include "base/memory_auto.h"
 #include "common/fs.h"
 #include "common/unix_socket.h"
@@ -197,7 +198,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
         }
         link->fd = fd;
         link->shim_pid = hello.pid;
-        link->runs_hooks = hello.protocol >= SHIM_PROTOCOL_HOOKS;
+        link->protocol = saturate_u32(hello.protocol);
         snprintf(link->build, sizeof(link->build), "%s", hello.build);
         return 0;
     }

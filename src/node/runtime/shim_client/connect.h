@@ -25,7 +25,7 @@ struct link {
     /* Blocking socket, owned by the caller. If -1, there is no shim and nothing else is set. */
     int fd;
     pid_t shim_pid;
-    bool runs_hooks;
+    uint32_t protocol;
     char build[LINK_BUILD_CHARS + 1];     /* The running shim's build ID. */
     char own_build[LINK_BUILD_CHARS + 1]; /* Build ID of `shim_exe`. */
     struct buf list;                      /* The LIST reply, owned by the caller. */

@@ -33,6 +33,9 @@ enum effect_kind {
     /* Kill `pod_uid` at `until_boot_ms`, even if the agent has exited. A later effect can extend
      * the deadline. */
     EFFECT_POD_UNTIL,
+    /* Give the containers of `pod_uid` the CPU and memory that the Pod in `body` has. `key` is
+     * "namespace/name". EVENT_POD_STATUS reports the size of each container from then on. */
+    EFFECT_POD_RESIZE,
     /* Reply to `request` with `code`, the message `text`, and an optional encoded object in
      * `payload`. */
     EFFECT_REPLY,
@@ -173,6 +176,8 @@ void effects_acme_call(struct effects *effects, uint64_t ticket, const struct ac
                        uint64_t timeout_ms);
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body);
+void effects_pod_resize(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
+                        struct bytes body);
 void effects_pod_stop(struct effects *effects, const uint8_t pod_uid[static 16], uint64_t grace_ms,
                       const char *reason);
 void effects_pod_until(struct effects *effects, const uint8_t pod_uid[static 16],

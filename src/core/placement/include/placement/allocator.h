@@ -58,6 +58,18 @@ bool place_allocator_fits(const struct place_allocator *allocator,
 bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
                            const struct model_workload *workload, bool force,
                            char reason[static PLACE_REASON_BYTES]);
+
+enum place_resize {
+    PLACE_RESIZED,
+    PLACE_RESIZE_DEFERRED,   /* Other pods have the resources. */
+    PLACE_RESIZE_INFEASIBLE, /* The node does not have them. */
+};
+/* Changes the CPU and memory of a reservation, which must exist. If either has to grow by more than
+ * is free, changes nothing and sets `reason`. */
+enum place_resize place_allocator_resize(struct place_allocator *allocator,
+                                         const uint8_t pod_uid[static 16], uint64_t cpu_milli,
+                                         uint64_t memory_bytes,
+                                         char reason[static PLACE_REASON_BYTES]);
 /* Releases the pod's reservation, if it has one. */
 void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16]);
 bool place_allocator_holds(const struct place_allocator *allocator,

@@ -10,5 +10,8 @@
 bool model_has_templates(struct bytes canonical);
 bool model_has_unsafe_sysctls(struct bytes canonical);
 bool model_has_devices(struct bytes canonical);
+bool model_has_pod_resources(struct bytes canonical);
+/* AppArmor profiles, recursiveReadOnly or supplementalGroupsPolicy, unless they are off. */
+bool model_has_confinement(struct bytes canonical);
 
 #endif

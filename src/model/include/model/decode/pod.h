@@ -5,6 +5,7 @@
 #define SHOAL_MODEL_DECODE_POD_H
 
 #include "base/buf.h"
+#include "base/container_size.h"
 #include "base/error.h"
 #include "base/pod_rules.h"
 #include "model/kind.h"
@@ -79,6 +80,13 @@ struct model_port {
     enum model_protocol protocol;
 };
 
+/* recursiveReadOnly */
+enum model_recursion {
+    MODEL_RECURSION_DISABLED = 0,
+    MODEL_RECURSION_IF_POSSIBLE,
+    MODEL_RECURSION_ENABLED,
+};
+
 struct model_mount {
     size_t volume; /* Index into `model_pod.volumes`. */
     const char *path;
@@ -86,6 +94,7 @@ struct model_mount {
     bool sub_path_expands; /* subPathExpr: $(NAME) expands to a container variable. */
     bool read_only;
     bool is_shared; /* mountPropagation: Bidirectional */
+    enum model_recursion recursion;
 };
 
 enum model_pull_policy {
@@ -203,6 +212,8 @@ struct model_security {
     const char *seccomp_profile;           /* A file on the node, or "". */
     struct model_strings capabilities_add; /* Uppercase, without CAP_: "NET_ADMIN", "ALL". */
     struct model_strings capabilities_drop;
+    bool has_app_armor;            /* The type of the profile is RuntimeDefault or Localhost. */
+    const char *app_armor_profile; /* For Localhost; otherwise "". */
 };
 
 /* A container's requests and limits; 0 if unset. A missing request defaults to the limit. */
@@ -235,7 +246,8 @@ struct model_container {
     const struct model_mount *mounts; /* Sorted so that parent directories come first. */
     size_t mounts_count;
     struct model_container_resources resources;
-    struct model_security security; /* Includes the pod-level settings. */
+    bool restarts_for_cpu, restarts_for_memory; /* resizePolicy: RestartContainer */
+    struct model_security security;             /* Includes the pod-level settings. */
     struct model_probe startup, readiness, liveness;
     struct model_action post_start, pre_stop;
     const char *stop_signal; /* "SIGINT", or "" for the image's default. */
@@ -290,7 +302,9 @@ struct model_pod {
     int64_t fs_group;
     const int64_t *supplemental_groups;
     size_t supplemental_groups_count;
-    const char *hosts; /* Lines for /etc/hosts from hostAliases, or "". */
+    bool has_strict_groups;     /* supplementalGroupsPolicy: Strict */
+    struct container_size size; /* The pod-level resources, with their defaults. */
+    const char *hosts;          /* Lines for /etc/hosts from hostAliases, or "". */
     struct model_dns dns;
 
     void *memory; /* Owns everything above. */
@@ -302,9 +316,13 @@ void model_pod_fini(struct model_pod *pod); /* Accepts a zeroed struct. */
 /* The Kubernetes QoS class, derived from CPU and memory requests and limits. */
 enum model_qos { MODEL_QOS_BEST_EFFORT, MODEL_QOS_BURSTABLE, MODEL_QOS_GUARANTEED };
 enum model_qos model_pod_qos(const struct model_pod *pod);
-/* Returns the larger of what the containers and sidecars request together, and what an init
- * container requests with the sidecars before it. */
+/* Return the pod-level request, or else the larger of what the containers and sidecars request
+ * together, and what an init container requests with the sidecars before it. */
+uint64_t model_pod_cpu_request_milli(const struct model_pod *pod);
 uint64_t model_pod_memory_request_bytes(const struct model_pod *pod);
+/* Returns a container's size, with the pod-level limits where it has no lower ones. */
+struct container_size model_effective_size(const struct model_pod *pod,
+                                           const struct model_container *container);
 /* Returns the value for /proc/PID/oom_score_adj, as the kubelet computes it
  * (pkg/kubelet/qos/policy.go). BestEffort containers are killed first and Guaranteed ones last.
  * `memory_bytes` is the memory available to all pods. */

@@ -46,5 +46,8 @@ bool model_scale_target_is_custom(const json_t *reference);
 json_t *model_metric_source(const json_t *metric);
 /* Returns true if a MetricSpec is read from the custom or external metrics API. */
 bool model_metric_needs_adapter(const json_t *metric);
+/* Identifies a container's usage of "cpu" (millicores) or "memory" (KiB) among the gauges of its
+ * pod (proto/placement.md 8.2). */
+uint64_t model_container_metric_hash(const char *container, const char *resource);
 
 #endif

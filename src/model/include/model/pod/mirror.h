@@ -20,11 +20,16 @@ struct model_mirror {
      * version, as in an assignment. These are not stored once the pod has a node. */
     uint64_t slot, template_hash, mutation;
     uint64_t images_hash; /* 0 unless a client has changed an image. */
+    /* How often clients have changed the spec. The object's own generation also counts the writes
+     * of nodes, and not the change that first stores it. */
+    uint64_t edits_count;
 };
 
 /* Returns false if the Pod is not a mirror. Cheap. */
 bool model_pod_mirror_read(struct bytes pod, struct model_mirror *ret_mirror);
 bool model_pod_is_mirror(struct bytes pod);
+/* Returns the metadata.generation that clients see of a stored Pod. */
+uint64_t model_pod_generation(struct bytes pod, uint64_t stored_generation);
 /* Reads the UID that a mirror or a released Pod must be created with. Returns false, and leaves
  * `ret_uid` unchanged, for any other Pod. */
 bool model_pod_given_uid(struct bytes pod, uint8_t ret_uid[static 16]);
@@ -59,9 +64,9 @@ enum model_mirror_update {
 };
 /* Appends what to store when a client replaces the mirror `before` by the validated Pod `after`. A
  * pod that its workload still selects keeps its controller reference. `workload` is empty if the
- * pod is terminating, and is then never released. Only its images can change, and not
- * those of a Job's pod, unless it has schedulingGates and no node. The caller must validate a
- * changed spec. */
+ * pod is terminating, and is then never released. Only its sizes (model/pod/sizes.h) and images can
+ * change, and not the images of a Job's pod, unless it has schedulingGates and no node. The caller
+ * must validate a changed spec. */
 enum model_mirror_update model_pod_mirror_update(struct bytes before, struct bytes after,
                                                  const struct model_kind_info *kind,
                                                  struct bytes workload, struct buf *ret_body);

@@ -10,6 +10,7 @@
 #include <sys/types.h>
 
 #include "base/address.h"
+#include "base/container_size.h"
 #include "base/error.h"
 #include "base/pod_rules.h"
 #include "base/time.h"
@@ -43,6 +44,7 @@
 #define RUNTIME_POD_BYTES_MAX     ((size_t)8 << 20)
 #define RUNTIME_REASON_BYTES_MAX  64
 #define RUNTIME_MESSAGE_BYTES_MAX 512
+#define RUNTIME_USER_BYTES_MAX    256
 #define RUNTIME_TERMINATION_BYTES_MAX                                                              \
     4096 /* Maximum termination message size, as in Kubernetes.                                    \
           */
@@ -108,10 +110,11 @@ struct runtime_huge_pages {
 };
 
 struct runtime_resources {
-    uint32_t cpu_request_milli;  /* Sets cpu.shares or cpu.weight; 0 for the minimum. */
-    uint32_t cpu_limit_milli;    /* CPU quota; 0 for no limit. */
-    uint64_t memory_limit_bytes; /* Includes swap; 0 for no limit. */
-    uint32_t pids_max;           /* 0 for RUNTIME_PIDS_MAX_DEFAULT. */
+    uint32_t cpu_request_milli;    /* Sets cpu.shares or cpu.weight; 0 for the minimum. */
+    uint32_t cpu_limit_milli;      /* CPU quota; 0 for no limit. */
+    uint64_t memory_limit_bytes;   /* Includes swap; 0 for no limit. */
+    uint64_t memory_request_bytes; /* It has no effect on the cgroup. */
+    uint32_t pids_max;             /* 0 for RUNTIME_PIDS_MAX_DEFAULT. */
     /* The pod is evicted if the writable layer plus logs exceed this size. 0 for no limit. */
     uint64_t disk_limit_bytes;
     uint64_t
@@ -186,11 +189,20 @@ enum runtime_propagation {
     RUNTIME_PROPAGATION_NODE, /* On the host and in all pods, until unmounted. */
 };
 
+/* The mounts that exist below a read-only mount are read-only too, if the kernel can do that. */
+enum runtime_recursion {
+    RUNTIME_RECURSION_DEFAULT = 0,
+    RUNTIME_RECURSION_IF_POSSIBLE, /* Later mounts of the host, which are writable, do not appear.
+                                    */
+    RUNTIME_RECURSION_REQUIRED,    /* Likewise, or else the container does not start. */
+};
+
 struct runtime_mount {
     const char *volume;   /* Name of one of the pod's volumes. */
     const char *target;   /* Absolute path in the container. */
     const char *sub_path; /* Relative path in the volume; NULL for its root. */
     bool read_only;
+    enum runtime_recursion recursion;
     /* Propagation requires a privileged container and hostUsers. */
     enum runtime_propagation propagation;
     /* For a persistent volume: before the pod starts, apply the changes that the files in the host
@@ -265,6 +277,8 @@ enum runtime_seccomp {
 };
 /* The subdirectory of the data directory that holds Localhost profiles. */
 #define RUNTIME_PROFILES_NAME "seccomp"
+/* The AppArmor profile that the runtime loads when a container first needs it. */
+#define RUNTIME_APP_ARMOR_DEFAULT "shoal-default"
 
 struct runtime_container {
     const char *name;    /* Unique in the pod, including init containers. */
@@ -294,7 +308,8 @@ struct runtime_container {
     int64_t run_as_gid;
     const uint32_t *groups; /* Supplementary groups. */
     size_t groups_count;
-    bool must_not_be_root; /* runAsNonRoot: fail instead of starting as UID 0. */
+    bool has_strict_groups; /* Ignore the user's groups in the image's /etc/group. */
+    bool must_not_be_root;  /* runAsNonRoot: fail instead of starting as UID 0. */
     bool read_only_rootfs;
     const char *const *writable_dirs; /* Exceptions to `read_only_rootfs`: the image's VOLUMEs. */
     size_t writable_dirs_count;
@@ -304,11 +319,15 @@ struct runtime_container {
     bool init_process; /* Run a minimal init as PID 1, which reaps zombies and forwards signals. */
     enum runtime_seccomp seccomp;
     const char *seccomp_profile; /* Path under RUNTIME_PROFILES_NAME, without "..". */
+    /* A profile that is loaded on the host, RUNTIME_APP_ARMOR_DEFAULT, or NULL for none. */
+    const char *app_armor;
     const char *const *caps_add; /* "NET_ADMIN", "CAP_NET_ADMIN" or "ALL" */
     size_t caps_add_count;
     const char *const *caps_drop;
     size_t caps_drop_count;
     struct runtime_resources resources;
+    /* A change of that resource restarts the container. Set by runtime_resize_pod(). */
+    bool restarts_for_cpu, restarts_for_memory;
     const struct runtime_rlimit *rlimits; /* They replace the defaults. */
     size_t rlimits_count;
     int32_t oom_score_adj; /* From -998 to 1000. */
@@ -383,6 +402,9 @@ struct runtime_pod {
     uint32_t idle_connection_ms;
     /* Stop and fail the pod this long after it started on this node; 0 for no limit. */
     uint64_t active_ms_max;
+    /* The CPU weight and the limits of the pod's cgroup. The other members are not used. */
+    struct runtime_resources resources;
+    bool is_resized; /* Set by runtime_resize_pod(). */
     /* These rank the pod for eviction when memory is low. */
     uint64_t memory_request_bytes;
     int32_t priority;
@@ -448,6 +470,13 @@ struct runtime_container_status {
      * bytes. It is "" unless the container is TERMINATED with exit code 0. `last.message` holds a
      * prefix of it. */
     const char *termination_message;
+    /* "UID GID GROUP..." of the last process that started; "" if that is unknown or too long. */
+    const char *user;
+    /* Set once the pod was resized: the size that the container has, and why that is not the one
+     * that it should have, or "". */
+    bool has_size;
+    struct container_size size;
+    const char *resize_error;
 };
 
 struct runtime_status {

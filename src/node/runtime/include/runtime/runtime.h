@@ -177,6 +177,8 @@ void runtime_shutdown(struct runtime *runtime, uint32_t grace_ms, void (*on_done
 /* Checks that this host supports user namespaces for pods stored under `data_dir`. Fails with
  * ERROR_UNSUPPORTED or ERROR_IO. May be called before runtime_open(). */
 int runtime_try_users(const char *data_dir, struct error *error);
+/* Returns true if the kernel can make a tree of mounts read-only (Linux 5.12). */
+bool runtime_has_recursive_read_only(void);
 /* Returns the `users_base` of an existing pod, or picks one for a pod that is about to start. Fails
  * with ERROR_LIMIT if no ID range is free. Takes O(pods) and reads the host's account files. */
 int runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *ret_base,
@@ -191,6 +193,23 @@ int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *pod, st
  * ERROR_EXISTS (duplicate name), ERROR_LIMIT or ERROR_INVALID. */
 int runtime_add_container(struct runtime *runtime, const char *pod_id,
                           const struct runtime_container *container, struct error *error);
+
+/* What a resize changes in one container. */
+struct runtime_resize {
+    struct container_size size;
+    bool restarts_for_cpu, restarts_for_memory;
+    /* The following apply from the container's next start. */
+    int32_t oom_score_adj;
+    const struct runtime_env *env; /* New values of existing variables. */
+    size_t env_count;
+    const char *const *last_args; /* They replace as many at the end of `argv`. */
+    size_t last_args_count;
+};
+/* Resizes the first `count` containers of a pod, by changing their cgroups or by restarting them,
+ * and retries until that succeeds, also under the next agent. Copies its arguments. Does nothing
+ * for a pod that is unknown or has stopped. */
+void runtime_resize_pod(struct runtime *runtime, const char *id, struct container_size pod_size,
+                        const struct runtime_resize *containers, size_t count);
 
 /* Runs preStop hooks, sends the stop signal, sends SIGKILL after `grace_ms` and removes the pod.
  * The final status has `gone` set. A later call can shorten the grace period. `reason` appears in

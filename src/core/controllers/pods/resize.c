@@ -1,0 +1,191 @@
+#include "resize.h"
+
+#include <stdio.h>
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "control_internal.h"
+#include "model/pod/mirror.h"
+#include "model/pod/sizes.h"
+
+/* The next assignment of a pod, with the memory that it points to. */
+struct resize_draft {
+    const struct reconcile_context *ctx;
+    struct control_pod *pod;
+    struct bytes object;
+    struct wire_assignment assignment;
+    struct wire_container_size sizes[POD_CONTAINERS_MAX];
+    struct wire_container_status *containers; /* Owned; may be NULL. */
+    char shortage[PLACE_REASON_BYTES];
+};
+
+static void read_allocated(const struct wire_resize *resize, struct model_sizes *ret_sizes)
+{
+    ret_sizes->count = min_u64(resize->sizes_count, POD_CONTAINERS_MAX);
+    for (size_t i = 0; i < ret_sizes->count; i++)
+        ret_sizes->items[i] = CONTAINER_SIZE_OF(resize->sizes[i]);
+}
+
+static void set_allocated(struct resize_draft *draft, const struct model_sizes *sizes)
+{
+    for (size_t i = 0; i < sizes->count; i++)
+        draft->sizes[i] = CONTAINER_SIZE_AS(struct wire_container_size, sizes->items[i]);
+    draft->assignment.has_resize = true;
+    draft->assignment.resize.sizes = draft->sizes;
+    draft->assignment.resize.sizes_count = sizes->count;
+}
+
+struct bytes resize_apply(const struct wire_assignment *assignment, struct bytes body,
+                          struct buf *resized)
+{
+    struct model_sizes sizes;
+    read_allocated(&assignment->resize, &sizes);
+    if (sizes.count == 0)
+        return body;
+    model_sizes_write(body, &sizes, resized);
+    return bytes_of_buf(resized);
+}
+
+/* Reserves what the Pod `body` requests, or with `keeps` also what is already reserved. */
+static enum place_resize reserve_for(struct resize_draft *draft, struct bytes body, bool keeps)
+{
+    struct control *control = draft->ctx->control;
+    struct wire_resources *reserved = &draft->assignment.requests;
+    version_auto_t version = {.spec = NULL};
+    if (!version_decode(body, 0, &version)) {
+        (void)snprintf(draft->shortage, sizeof(draft->shortage), "the node cannot decode the Pod");
+        return PLACE_RESIZE_INFEASIBLE;
+    }
+    const struct model_requests *requests = &version.spec->requests;
+    const uint64_t cpu_milli = max_u64(requests->cpu_milli, keeps ? reserved->cpu_milli : 0);
+    const uint64_t memory_bytes =
+        max_u64(requests->memory_bytes, keeps ? reserved->memory_bytes : 0);
+    const enum place_resize result = place_allocator_resize(
+        &control->allocator, draft->pod->uid, cpu_milli, memory_bytes, draft->shortage);
+    if (result != PLACE_RESIZED)
+        return result;
+    control->allocator_changed = true;
+    if (cpu_milli < reserved->cpu_milli || memory_bytes < reserved->memory_bytes)
+        control->capacity_freed = true;
+    reserved->cpu_milli = cpu_milli;
+    reserved->memory_bytes = memory_bytes;
+    return result;
+}
+
+/* The runtime reports sizes only after the first resize. Until then, they are the `previous` ones.
+ */
+static void note_actual_sizes(struct resize_draft *draft, const struct model_sizes *previous)
+{
+    struct wire_assignment *assignment = &draft->assignment;
+    if (assignment->containers_count == 0 || assignment->containers[0].has_size)
+        return;
+    draft->containers = mem_alloc(assignment->containers_count, sizeof(*draft->containers));
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        draft->containers[i] = assignment->containers[i];
+        draft->containers[i].has_size = i < previous->count;
+        if (i < previous->count)
+            draft->containers[i].size =
+                CONTAINER_SIZE_AS(struct wire_container_size, previous->items[i]);
+    }
+    assignment->containers = draft->containers;
+}
+
+/* Allocates the sizes in the Pod, or records why that is not possible. Returns true if the
+ * allocation has changed. */
+static bool allocate_sizes(struct resize_draft *draft, const struct model_sizes *allocated)
+{
+    struct wire_resize *resize = &draft->assignment.resize;
+    struct model_sizes wanted;
+    model_sizes_read(draft->object, &wanted);
+    const bool is_same = model_sizes_equal(&wanted, allocated);
+    const enum place_resize result =
+        is_same ? PLACE_RESIZED : reserve_for(draft, draft->object, true);
+    resize->shortage = bytes_of_string(result == PLACE_RESIZED ? "" : draft->shortage);
+    resize->is_infeasible = result == PLACE_RESIZE_INFEASIBLE;
+    if (is_same)
+        return false;
+    if (result == PLACE_RESIZED)
+        note_actual_sizes(draft, allocated);
+    set_allocated(draft, result == PLACE_RESIZED ? &wanted : allocated);
+    resize->in_progress = resize->in_progress || result == PLACE_RESIZED;
+    resize->changed_wall_ms = draft->ctx->view->now.wall_ms;
+    return result == PLACE_RESIZED;
+}
+
+/* A pod without containers is done, because they will start with their allocated sizes. */
+static bool has_allocated_sizes(const struct wire_assignment *assignment)
+{
+    const struct wire_resize *resize = &assignment->resize;
+    for (size_t i = 0; i < resize->sizes_count && i < assignment->containers_count; i++)
+        if (!assignment->containers[i].has_size ||
+            !container_size_equal(CONTAINER_SIZE_OF(assignment->containers[i].size),
+                                  CONTAINER_SIZE_OF(resize->sizes[i])))
+            return false;
+    return true;
+}
+
+/* Releases what only the previous sizes needed. */
+static void finish_resize(struct resize_draft *draft)
+{
+    buf_auto_t resized = BUF_INIT;
+    (void)reserve_for(draft, resize_apply(&draft->assignment, draft->object, &resized), false);
+    draft->assignment.resize.in_progress = false;
+}
+
+static void resize_containers(const struct resize_draft *draft, const char *object_key)
+{
+    buf_auto_t resized = BUF_INIT;
+    effects_pod_resize(draft->ctx->output->effects, draft->pod->uid, strchr(object_key, '/') + 1,
+                       resize_apply(&draft->assignment, draft->object, &resized));
+}
+
+/* Returns true if the allocation has changed. */
+static bool follow_sizes(struct resize_draft *draft)
+{
+    const struct reconcile_context *ctx = draft->ctx;
+    struct model_sizes allocated;
+    if (draft->assignment.has_resize)
+        read_allocated(&draft->assignment.resize, &allocated);
+    else
+        model_sizes_read(control_assignment_body(ctx->control, ctx->view, &draft->assignment),
+                         &allocated);
+    ctx->control->run_bytes += 4 * draft->object.size_bytes; /* It may be parsed that often. */
+    return allocate_sizes(draft, &allocated);
+}
+
+static bool is_deferred(const struct wire_resize *resize)
+{
+    return resize->shortage.size_bytes > 0 && !resize->is_infeasible;
+}
+
+void resize_follow(const struct reconcile_context *ctx, struct control_pod *pod,
+                   const struct store_object *object)
+{
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
+    const uint64_t generation = model_pod_generation(object->body, object->generation);
+    if (now == NULL || !pod_is_active(pod) || (generation <= 1 && !now->has_resize))
+        return;
+    const bool is_new = pod->followed_hlc != object->version.hlc;
+    /* The agent may have exited before its runtime got the last sizes. */
+    const bool must_send = pod->followed_hlc == 0 && now->resize.in_progress;
+    const bool is_done = now->resize.in_progress && has_allocated_sizes(now);
+    if (!is_new && !is_done && !is_deferred(&now->resize))
+        return;
+    struct resize_draft draft = {
+        .ctx = ctx, .pod = pod, .object = object->body, .assignment = *now};
+    struct wire_resize *resize = &draft.assignment.resize;
+    pod->followed_hlc = object->version.hlc;
+    if (is_done)
+        finish_resize(&draft);
+    const bool is_allocated = follow_sizes(&draft);
+    pod->workload->awaits_capacity = pod->workload->awaits_capacity || is_deferred(resize);
+    if (!is_new && !is_done && !is_allocated)
+        return; /* It is still deferred. */
+    draft.assignment.observed_generation = generation;
+    if ((must_send || is_allocated) && pod->state == POD_STARTED && !pod->changes_images)
+        resize_containers(&draft, object->key);
+    if (!wire_assignment_equal(&draft.assignment, pod_assignment(ctx, pod)))
+        (void)pod_publish(ctx, &draft.assignment, NULL, 0);
+    mem_free(draft.containers);
+}

@@ -1,0 +1,119 @@
+#include "app_armor.h"
+
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/pod_rules.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/status.h"
+#include "validation/checker.h"
+
+#define APP_ARMOR_FIELD "securityContext.appArmorProfile"
+#define APP_ARMOR_LOCAL "localhost/"
+
+static struct model_app_armor profile_of_field(const json_t *field)
+{
+    return (struct model_app_armor){
+        .is_confined = field != NULL && strcmp(field_text(field, "type"), "Unconfined") != 0,
+        .name = field_text(field, "localhostProfile")};
+}
+
+/* Returns false if the value selects no profile. */
+static bool profile_of_annotation(const char *value, struct model_app_armor *ret_profile)
+{
+    const bool is_local = string_has_prefix(value, APP_ARMOR_LOCAL);
+    *ret_profile =
+        (struct model_app_armor){.is_confined = is_local || strcmp(value, "runtime/default") == 0,
+                                 .name = is_local ? value + strlen(APP_ARMOR_LOCAL) : ""};
+    return ret_profile->is_confined || strcmp(value, "unconfined") == 0;
+}
+
+struct model_app_armor model_app_armor_of(const json_t *pod, const json_t *container)
+{
+    struct model_app_armor annotated;
+    buf_auto_t key = BUF_INIT;
+    const json_t *own = field_at(container, APP_ARMOR_FIELD);
+    buf_printf(&key, MODEL_APP_ARMOR_PREFIX "%s", field_text(container, "name"));
+    const json_t *value = json_object_get(field_at(pod, "metadata.annotations"), buf_text(&key));
+    if (own == NULL && profile_of_annotation(json_text(value), &annotated))
+        return annotated;
+    return profile_of_field(own != NULL ? own : field_at(pod, "spec." APP_ARMOR_FIELD));
+}
+
+/* ---- Validation */
+
+void model_check_app_armor(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
+{
+    const struct model_path *at = MODEL_PATH_KEY(path, "localhostProfile");
+    const char *name = field_text(object, "localhostProfile");
+    const size_t length = strlen(name);
+    if (strcmp(field_text(object, "type"), "Localhost") != 0) {
+        if (length > 0)
+            model_check_report(checker, at, MODEL_REASON_INVALID,
+                               "is allowed only when type is Localhost");
+    } else if (length == 0) {
+        model_check_report(checker, at, MODEL_REASON_REQUIRED,
+                           "is required when type is Localhost: it names a profile that is loaded "
+                           "on the node");
+    } else if (strchr(" \t\r\n", name[0]) != NULL || strchr(" \t\r\n", name[length - 1]) != NULL) {
+        model_check_report(checker, at, MODEL_REASON_INVALID, "must not begin or end with a space");
+    }
+}
+
+/* Returns what is wrong with an annotation, or NULL. */
+static const char *annotation_problem(const json_t *container, const char *value)
+{
+    struct model_app_armor annotated;
+    const json_t *field = field_at(container, APP_ARMOR_FIELD);
+    const struct model_app_armor own = profile_of_field(field);
+    if (container == NULL)
+        return "the pod has no such container";
+    if (value[0] == '\0')
+        return NULL;
+    if (!profile_of_annotation(value, &annotated) || strcmp(value, APP_ARMOR_LOCAL) == 0 ||
+        strlen(annotated.name) > POD_APP_ARMOR_BYTES_MAX)
+        return "must be runtime/default, unconfined or localhost/PROFILE";
+    return field != NULL && (own.is_confined != annotated.is_confined ||
+                             strcmp(own.name, annotated.name) != 0)
+               ? "must match the container's " APP_ARMOR_FIELD
+               : NULL;
+}
+
+void model_check_app_armor_annotations(struct model_checker *checker, const json_t *pod,
+                                       const struct model_path *path)
+{
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations");
+    JSON_OBJECT_FOREACH (key, value, field_at(pod, "metadata.annotations")) {
+        if (!string_has_prefix(key, MODEL_APP_ARMOR_PREFIX))
+            continue;
+        const json_t *container = model_pod_container(
+            json_object_get(pod, "spec"), bytes_of_string(key + strlen(MODEL_APP_ARMOR_PREFIX)));
+        const char *problem = annotation_problem(container, json_text(value));
+        if (problem != NULL)
+            model_check_ratcheted(checker, MODEL_PATH_MAP_KEY(at, key), MODEL_REASON_INVALID, "%s",
+                                  problem);
+    }
+}
+
+/* Pod Security does not check a write that leaves the spec alone, so it must not change a profile.
+ */
+void model_check_app_armor_update(struct model_checker *checker, const json_t *before,
+                                  const json_t *after)
+{
+    const struct model_path *at =
+        MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "metadata"), "annotations");
+    json_t *sides[] = {field_at(before, "metadata.annotations"),
+                       field_at(after, "metadata.annotations")};
+    for (size_t i = 0; i < MODEL_COUNT(sides); i++)
+        JSON_OBJECT_FOREACH (key, value, sides[i]) {
+            const json_t *other = json_object_get(sides[1 - i], key);
+            if (string_has_prefix(key, MODEL_APP_ARMOR_PREFIX) &&
+                (other == NULL || (i == 0 && !json_equal(value, other))))
+                model_check_report(checker, MODEL_PATH_MAP_KEY(at, key), MODEL_REASON_FORBIDDEN,
+                                   "AppArmor annotations cannot be added, changed or removed");
+        }
+}
