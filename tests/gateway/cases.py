@@ -388,6 +388,27 @@ def mirrors_and_timeouts():
     rig.expect("the copy", lambda: ("v2", "/copied") in rig.received, True)
 
 
+# ---- Tenants. Traefik has no such rules.
+
+
+def only_shoal(wanted):
+    for request, outcome in wanted.items():
+        rig.expect(request, lambda: (seen := rig.send(rig.SHOAL_ADDRESS, request)).get("backend", seen["status"]), outcome)
+
+
+@case
+def a_shared_wildcard_leaves_out_narrower_listeners():
+    apply(gateway("main", listener("all", hostname="*.a.example", namespaces={"from": "All"}), listener("own", hostname="admin.a.example")),
+          route("guest", rule("shop"), namespace=APP))
+    only_shoal({"x.a.example/": "shop", "admin.a.example/": 404})
+
+
+@case
+def no_spelling_evades_an_unsupported_filter():
+    serve(rule("v1", match("/admin"), filters=[step("ExtensionRef", group="example.com", name="login")]), rule("v1"))
+    only_shoal({"/": "v1", "/admin": 500, "/ADMIN": 400, "/admin;x": 400})
+
+
 def main():
     namespaces = [thing("Namespace", name, None, "v1") for name in (INFRA, APP)]
     namespaces[1]["metadata"]["labels"] = {"team": "app"}

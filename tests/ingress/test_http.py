@@ -670,6 +670,13 @@ class Http(unittest.TestCase):
         pod.shutdown()
         pod.server_close()
 
+    def test_a_request_that_its_route_makes_invalid_does_not_hang(self):
+        pod = Grpc()
+        self.feed(backend("web", pod.server_address), routes("default/web", ("", "/", False, "web", "/../x", True), h2=True))
+        self.assertRegex(self.raw(b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"), b"^HTTP/1.1 502")
+        pod.shutdown()
+        pod.server_close()
+
     def test_a_head_of_http2_may_come_in_parts(self):
         self.feed_web()
         with socket.create_connection(("127.0.0.1", self.edge.http), 10) as client:

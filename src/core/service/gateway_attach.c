@@ -211,6 +211,12 @@ static const struct ingress_record *find_parent(const struct attacher *attacher,
                                                                                        : NULL;
 }
 
+/* The claims of a Gateway's listeners precede those of its routes. */
+static wall_ms_t claim_age(const struct ingress_record *route, wall_ms_t gateway_wall_ms)
+{
+    return max_u64(route->created_wall_ms, gateway_wall_ms + (gateway_wall_ms < UINT64_MAX));
+}
+
 /* Sets the attachments of `route`, which is the state of `record` or a copy of it. */
 static void attach_route(struct attacher *attacher, const struct ingress_record *record,
                          struct gateway_record *route)
@@ -233,13 +239,13 @@ static void attach_route(struct attacher *attacher, const struct ingress_record 
         *parent = (struct gateway_parent_report){gateway != NULL, report->spec.problem, NULL};
         report->is_own |= parent->is_own;
         if (gateway != NULL && parent->accepted.reason == NULL)
-            parent->accepted = attach_to_parent(
-                attacher, route,
-                (struct attachment){.route = record,
-                                    .gateway = gateway,
-                                    .parent = i,
-                                    .since_wall_ms = max_u64(record->created_wall_ms,
-                                                             gateway->gateway->since_wall_ms)});
+            parent->accepted =
+                attach_to_parent(attacher, route,
+                                 (struct attachment){.route = record,
+                                                     .gateway = gateway,
+                                                     .parent = i,
+                                                     .since_wall_ms = claim_age(
+                                                         record, gateway->gateway->since_wall_ms)});
     }
     route->work = attacher->work - work_before;
     route->is_too_large = is_exhausted(attacher, route);
@@ -322,6 +328,79 @@ static bool attachments_are_free(const struct ingress_table *table,
     return true;
 }
 
+static bool has_listener_for(const struct ingress_record *stored, const char *host)
+{
+    const struct gateway_report *report =
+        stored != NULL && stored->is_served ? &stored->gateway->report : NULL;
+    for (size_t i = 0; report != NULL && i < report->spec.listeners_count; i++)
+        if (report->listeners[i].accepted.reason == NULL &&
+            strcmp(report->spec.listeners[i].hostname, host) == 0)
+            return true;
+    return false;
+}
+
+static const char *wanted_host(const struct model_gateway_object *route, size_t index)
+{
+    return route->hostnames_count > 0 ? route->hostnames[index] : "";
+}
+
+/* Returns true if the route, which may be NULL, asks this parent for this host. */
+static bool asks_for(const struct ingress_record *route, const struct model_gateway_ref *parent,
+                     const char *host)
+{
+    const struct model_gateway_object *spec = route != NULL ? &route->gateway->report.spec : NULL;
+    bool has_host = false, has_parent = false;
+    if (spec == NULL || spec->problem.reason != NULL)
+        return false;
+    for (size_t i = 0; i < spec->hostnames_count || i == 0; i++)
+        has_host |= strcmp(wanted_host(spec, i), host) == 0;
+    for (const struct model_gateway_ref *ref = spec->parents;
+         ref < spec->parents + spec->parents_count; ref++)
+        has_parent |= model_gateway_ref_is(ref, MODEL_GATEWAY_GROUP, "Gateway") &&
+                      strcmp(ref->namespace_name, parent->namespace_name) == 0 &&
+                      strcmp(ref->name, parent->name) == 0 &&
+                      strcmp(ref->section, parent->section) == 0 && ref->port == parent->port;
+    return has_host && has_parent;
+}
+
+/* Returns true if the route cannot take the host from its owner, whatever becomes of the parent.
+ * Another node may be changing or creating that Gateway, and has not seen this route. */
+static bool is_harmless(const struct ingress_table *table, const struct ingress_record *route,
+                        const struct model_gateway_ref *parent, const char *host,
+                        struct buf *reason)
+{
+    const struct ingress_record *gateway =
+        find_gateway_record(table, MODEL_GATEWAY, parent->namespace_name, parent->name);
+    const wall_ms_t gateway_wall_ms = gateway == NULL ? UINT64_MAX
+                                      : has_listener_for(gateway, host) && host[0] != '\0'
+                                          ? gateway->gateway->since_wall_ms
+                                          : gateway->created_wall_ms;
+    if (ingress_table_claim_loses(table, host, claim_age(route, gateway_wall_ms)) ||
+        ingress_table_host_is_free(table, host,
+                                   host[0] != '\0' ? route->namespace_name : parent->namespace_name,
+                                   parent->namespace_name, reason))
+        return true;
+    buf_printf(reason, "; the route could take it through the Gateway %s/%s",
+               parent->namespace_name, parent->name);
+    return false;
+}
+
+static bool additions_are_harmless(const struct ingress_table *table,
+                                   const struct ingress_record *stored,
+                                   const struct ingress_record *record, struct buf *reason)
+{
+    const struct model_gateway_object *spec = &record->gateway->report.spec;
+    for (size_t i = 0; i < spec->parents_count && table->has_gateway_class; i++)
+        for (size_t j = 0; j < spec->hostnames_count || j == 0; j++) {
+            const char *host = wanted_host(spec, j);
+            if (asks_for(record, &spec->parents[i], host) &&
+                !asks_for(stored, &spec->parents[i], host) &&
+                !is_harmless(table, record, &spec->parents[i], host, reason))
+                return false;
+        }
+    return true;
+}
+
 static bool route_write_is_allowed(struct attacher *attacher, const struct ingress_record *stored,
                                    struct ingress_record *record, struct buf *reason)
 {
@@ -335,18 +414,8 @@ static bool route_write_is_allowed(struct attacher *attacher, const struct ingre
     }
     attach_route(attacher, record, record->gateway);
     charge_route(record);
-    return attachments_are_free(table, stored, record->gateway, reason);
-}
-
-static bool has_listener_for(const struct ingress_record *stored, const char *host)
-{
-    const struct gateway_report *report =
-        stored != NULL && stored->is_served ? &stored->gateway->report : NULL;
-    for (size_t i = 0; report != NULL && i < report->spec.listeners_count; i++)
-        if (report->listeners[i].accepted.reason == NULL &&
-            strcmp(report->spec.listeners[i].hostname, host) == 0)
-            return true;
-    return false;
+    return attachments_are_free(table, stored, record->gateway, reason) &&
+           additions_are_harmless(table, stored, record, reason);
 }
 
 /* Attaches a copy of the route, as if the Gateway had been written. */
@@ -375,6 +444,9 @@ static bool gateway_write_is_allowed(struct attacher *attacher, const struct ing
     accept_gateway(table, record);
     for (size_t i = 0; i < report->spec.listeners_count && record->is_served; i++) {
         const char *host = report->spec.listeners[i].hostname;
+        /* Its port may be that of another node's proxy. */
+        if (report->accepted.reason == NULL)
+            report->listeners[i].accepted = report->spec.listeners[i].problem;
         if (host[0] != '\0' && report->listeners[i].accepted.reason == NULL &&
             !has_listener_for(stored, host) &&
             !ingress_table_host_is_free(table, host, record->namespace_name, NULL, reason))

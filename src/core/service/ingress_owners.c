@@ -315,17 +315,38 @@ static bool hosts_are_free(const struct ingress_table *table, const struct ingre
     return true;
 }
 
+/* A wildcard of the Gateway API spans labels, so "*.com" would leave little to a catch-all. */
+static bool spares_catch_all(const struct ingress_table *table, const char *host,
+                             const char *namespace_name, struct buf *reason)
+{
+    const struct host_owner *owner = find_owner(table, "");
+    if (host[0] != '*' || strchr(host + 2, '.') != NULL || !is_foreign(owner, namespace_name))
+        return true;
+    put_foreign("", owner, reason);
+    buf_printf(reason, "; use a narrower wildcard than %s", host);
+    return false;
+}
+
 bool ingress_table_host_is_free(const struct ingress_table *table, const char *host,
                                 const char *namespace_name, const char *delegator,
                                 struct buf *reason)
 {
     const struct host_owner *owner = find_receiver(table, host);
+    if (owner == NULL)
+        return spares_catch_all(table, host, namespace_name, reason);
     if (!is_foreign(owner, namespace_name) ||
         (delegator != NULL && !is_foreign(owner, delegator) && strcmp(owner->host.name, host) != 0))
         return true;
     put_foreign(host, owner, reason);
     buf_append_text(reason, host[0] != '\0' ? "; use another host" : "; set a hostname");
     return false;
+}
+
+bool ingress_table_claim_loses(const struct ingress_table *table, const char *host,
+                               wall_ms_t since_wall_ms)
+{
+    const struct host_owner *owner = find_owner(table, host);
+    return owner != NULL && !owner->host.is_fallback && owner->since_wall_ms < since_wall_ms;
 }
 
 bool ingress_table_has_room(const struct ingress_table *table, const struct ingress_record *stored,

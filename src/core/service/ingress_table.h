@@ -68,6 +68,9 @@ struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_
 /* ---- ingress_owners.c */
 /* Decides host ownership and admission. O(hosts log hosts). */
 void ingress_table_settle(struct ingress_table *table);
+/* Returns true if an older claim than one of this age exists for the very same host. */
+bool ingress_table_claim_loses(const struct ingress_table *table, const char *host,
+                               wall_ms_t since_wall_ms);
 /* These check a write, and append the reason if they return false. A wildcard of `delegator`, which
  * may be NULL, does not keep the namespace from having the host. */
 bool ingress_table_host_is_free(const struct ingress_table *table, const char *host,

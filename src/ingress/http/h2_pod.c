@@ -193,8 +193,13 @@ static void on_write(void *user, struct bytes data)
         put_body(call, data);
     } else {
         buf_append(&call->head, data.data, data.size_bytes);
-        if (http1_read_request((struct bytes){call->head.data, call->head.size_bytes}, &head,
-                               &status) != HTTP1_COMPLETE)
+        const enum http1_verdict verdict = http1_read_request(
+            (struct bytes){call->head.data, call->head.size_bytes}, &head, &status);
+        if (verdict == HTTP1_REJECTED) { /* Its route has rewritten it. */
+            call->gone = true;
+            schedule(call->pod);
+        }
+        if (verdict != HTTP1_COMPLETE)
             return;
         submit(call, &head);
         size_t rest_bytes = call->head.size_bytes - head.size_bytes;

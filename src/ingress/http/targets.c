@@ -281,6 +281,12 @@ static const struct access_policy *take_access(const struct http *http, struct r
     return access_restricts(access) || rate_limits_exist(limits) ? access : NULL;
 }
 
+/* Such a route may stand for a filter that restricts access, but is not supported. */
+static bool is_closed_route(const struct route *route)
+{
+    return route->weight == 0 && ((const struct target *)route->target)->filters.status >= 500;
+}
+
 static void protect_route(struct http *http, struct route *route,
                           const struct access_policy *access)
 {
@@ -314,7 +320,8 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
         struct route route = take_route(
             http, set->key, (struct route){.order = order, .owner = owner}, &options, &reader);
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
-        if (access != NULL)
+        route.is_guest = strcmp(route.owner, owner) != 0;
+        if (access != NULL || is_closed_route(&route))
             protect_route(http, &route, access);
         MEM_GROW(*routes, *count, *capacity);
         (*routes)[(*count)++] = route;

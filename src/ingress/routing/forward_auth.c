@@ -20,7 +20,7 @@ const struct route *forward_auth_find_route(const struct route *routes, size_t c
     routes_clean_host(auth->host[0] != '\0' ? bytes_of_string(auth->host) : host, named);
     const struct route *found =
         routes_find(routes, count, bytes_of_string(named), bytes_of_string(auth->path), NULL);
-    if (found == NULL || strcmp(found->owner, route->owner) != 0 ||
+    if (found == NULL || found->is_guest || strcmp(found->owner, route->owner) != 0 ||
         (found->access != NULL && access_restricts(found->access)))
         return NULL;
     /* If the server's Ingress is deleted, a catch-all route must not take its place: many

@@ -114,9 +114,11 @@ static struct bytes path_of(struct bytes target)
 }
 
 /* A position among the routes whose host matches a name: first those for the name itself, then
- * those of each wildcard from the longest to the shortest, and then those for any host. */
+ * those of each wildcard from the longest to the shortest, and then those for any host. The most
+ * specific host that has routes decides whose routes the wider ones can add. */
 struct host_cursor {
     const struct route *routes;
+    const struct route *nearest; /* The first route that it returned, or NULL. */
     size_t count, first, next;
     char name[ROUTE_HOST_BYTES_MAX];
     char *rest;           /* The part of `name` that has the remaining wildcards, or NULL. */
@@ -129,6 +131,7 @@ static void cursor_init(struct host_cursor *cursor, const struct route *routes, 
     char *name = cursor->name;
     routes_clean_host(host, name);
     cursor->routes = routes;
+    cursor->nearest = NULL;
     cursor->count = count;
     cursor->first = cursor->next =
         name[0] != '\0' && name[0] != '*' ? first_of_host(routes, count, name) : count;
@@ -151,6 +154,15 @@ static bool cursor_widen(struct host_cursor *cursor)
     return true;
 }
 
+static bool cursor_admits(const struct host_cursor *cursor, const struct route *route)
+{
+    const struct route *nearest = cursor->nearest;
+    if (cursor->skipped_count > 1 && !route->spans_labels)
+        return false;
+    return nearest == NULL || (strcmp(route->owner, nearest->owner) == 0 &&
+                               (!route->is_guest || strcmp(route->host, nearest->host) == 0));
+}
+
 /* Returns NULL after the last route. */
 static const struct route *cursor_next(struct host_cursor *cursor)
 {
@@ -159,8 +171,10 @@ static const struct route *cursor_next(struct host_cursor *cursor)
         while (cursor->next < cursor->count &&
                strcmp(routes[cursor->next].host, routes[cursor->first].host) == 0) {
             const struct route *route = &routes[cursor->next++];
-            if (cursor->skipped_count <= 1 || route->spans_labels)
-                return route;
+            if (!cursor_admits(cursor, route))
+                continue;
+            cursor->nearest = cursor->nearest != NULL ? cursor->nearest : route;
+            return route;
         }
     } while (cursor_widen(cursor));
     return NULL;
@@ -180,12 +194,9 @@ const struct route *routes_find(const struct route *routes, size_t count, struct
     struct host_cursor cursor;
     const struct route *route, *fallback = NULL;
     const struct bytes path = path_of(target);
-    const char *owner = NULL;
     cursor_init(&cursor, routes, count, host);
     while ((route = cursor_next(&cursor)) != NULL) {
-        owner = owner != NULL ? owner : route->owner;
-        if (strcmp(route->owner, owner) != 0 || !path_fits(route, path) ||
-            !route_conditions_hold(&route->conditions, request))
+        if (!path_fits(route, path) || !route_conditions_hold(&route->conditions, request))
             continue;
         if (!is_default(route))
             return route;
@@ -329,8 +340,8 @@ bool routes_is_evasive(const struct route *routes, size_t count, struct bytes ho
     while (!is_evasive && (route = cursor_next(&cursor)) != NULL) {
         /* The routes after the match would lose to it, unless it is a default route. */
         is_past = is_past || (route == matched && !is_default(matched));
-        if (route->access != NULL && route->access != matched->access &&
-            strcmp(route->owner, matched->owner) == 0)
+        if (route->folded_path != NULL && route != matched &&
+            (route->access == NULL || route->access != matched->access))
             is_evasive = is_unclear || (!is_past && !path_fits(route, path_of(target)) &&
                                         folded_path_fits(route, &folded));
     }

@@ -76,7 +76,8 @@ static bool rule_is_path(const char *path)
     while (path[size_bytes] > ' ' && path[size_bytes] <= '~' &&
            strchr("?#", path[size_bytes]) == NULL)
         size_bytes++;
-    return path[0] == '/' && path[size_bytes] == '\0' && size_bytes <= RULE_PATH_BYTES_MAX;
+    return path[0] == '/' && path[size_bytes] == '\0' && size_bytes <= RULE_PATH_BYTES_MAX &&
+           strstr(path, "/../") == NULL && strcmp(strrchr(path, '/'), "/..") != 0;
 }
 
 static bool rule_is_header(const char *name, const char *value)
@@ -147,7 +148,8 @@ static bool decode_grpc_match(const struct rule_decoder *state, const json_t *it
            rule_rejects(state, "a method match without a service");
 }
 
-static void decode_matches(const struct rule_decoder *state, const json_t *item)
+/* Returns false if it has left out a match that is not supported. */
+static bool decode_matches(const struct rule_decoder *state, const json_t *item)
 {
     struct model_decoder *decoder = state->decoder;
     const json_t *list = model_gateway_list(decoder, item, "matches", RULE_MATCHES_MAX);
@@ -165,6 +167,7 @@ static void decode_matches(const struct rule_decoder *state, const json_t *item)
             (rule_is_path(match.path) || rule_rejects(state, "a match with an invalid path")))
             matches[state->rule->matches_count++] = match;
     }
+    return state->rule->matches_count >= (count > 0 ? count : 1);
 }
 
 /* ---- Filters */
@@ -190,6 +193,9 @@ static void put_header_edit(const struct rule_decoder *state, const char *name, 
         (void)rule_rejects(state, "a header modifier with an invalid name or value");
     else if (rule_is_framing_header(name) || (strcasecmp(name, "host") == 0 && !is_set))
         (void)rule_rejects(state, "a modifier of a header that belongs to the connection");
+    else if (strcasecmp(name, "host") == 0 &&
+             (value[0] == '\0' || strpbrk(value, " \t/\\?#@,") != NULL))
+        (void)rule_rejects(state, "a Host header that is not a host with an optional port");
     if (removes)
         buf_printf(edits, "-%s\n", name);
     if (value != NULL)
@@ -367,18 +373,24 @@ void model_gateway_rules(struct model_decoder *decoder, const json_t *spec,
     const json_t *list = model_gateway_list(decoder, spec, "rules", MODEL_GATEWAY_ITEMS_MAX);
     struct model_gateway_rule *rules =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_rule, json_array_size(list));
+    bool is_unguarded = false;
     route->rules = rules;
     route->rules_count = json_array_size(list);
     for (size_t i = 0; i < route->rules_count; i++) {
         const json_t *item = model_decode_item(decoder, list, i);
         const struct rule_decoder state = {decoder, route, &rules[i]};
         rules[i] = (struct model_gateway_rule){.replacement = "", .location = {"", "", 0}};
-        decode_matches(&state, item);
         decode_filters(&state, item, &rules[i].edits);
         decode_backends(&state, item);
+        const bool lacks_filter = rules[i].unsupported != NULL || rules[i].has_extension;
+        is_unguarded |= !decode_matches(&state, item) && lacks_filter;
         decode_timeouts(&state, model_decode_object(decoder, item, "timeouts"));
         if (json_object_get(item, "retry") != NULL ||
             json_object_get(item, "sessionPersistence") != NULL)
             (void)rule_rejects(&state, "retry or sessionPersistence");
     }
+    /* The filter may restrict access, and any rule could get the requests that it was meant for. */
+    for (size_t i = 0; i < route->rules_count && is_unguarded; i++)
+        if (rules[i].unsupported == NULL)
+            rules[i].unsupported = "a rule beside one with an unsupported match and filter";
 }

@@ -271,6 +271,17 @@ static const struct {
      "http infra:/ => 500;", UNSUPPORTED},
     {"HTTP", "{matches: [{path: {type: RegularExpression, value: /a}}]}, {" WEB "}",
      "http infra:/ => red/web;", PARTLY},
+    {"HTTP",
+     "{matches: [{path: {type: RegularExpression}}], filters: [{type: ExternalAuth}]}, {" WEB "}",
+     "http infra:/ => 500;", UNSUPPORTED},
+    {"HTTP",
+     "{filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: Host, value: "
+     "a b}]}}], " WEB "}",
+     "http infra:/ => 500;", UNSUPPORTED},
+    {"HTTP",
+     "{filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: "
+     "/../x}}}], " WEB "}",
+     "http infra:/ => 500;", UNSUPPORTED},
     {"HTTP", "{matches: 7}", "", UNSUPPORTED},
     {"GRPC", "{matches: [{method: {service: a.B, method: C}}, {method: {service: D}}], " WEB "}",
      "http infra:/a.B/C$ => red/web h2;http infra:/D => red/web h2;", "[]"},
@@ -464,6 +475,49 @@ START_TEST(an_old_route_cannot_take_a_host_through_its_gateway)
 }
 END_TEST
 
+#define OWN_ROUTE(hosts) "{parentRefs: [{name: g}], hostnames: [" hosts "]}"
+
+/* Another node could open the listener at the same time, or create the Gateway. */
+START_TEST(a_route_cannot_prepare_to_take_a_host)
+{
+    put("Gateway red/g", GATEWAY_FOR("red.io"));
+    put("HTTPRoute red/r", OWN_ROUTE("red.io"));
+    apply_ingress("blue", "a.io");
+    apply_ingress("green", "*.b.io");
+    apply_ingress("black", "");
+    ck_assert_str_eq(rejection("HTTPRoute red/r", OWN_ROUTE("red.io, a.io")),
+                     "the host a.io belongs to the namespace blue; use another host; the route "
+                     "could take it through the Gateway red/g");
+    ck_assert_str_ne(rejection("HTTPRoute red/r", OWN_ROUTE("")), "");
+    ck_assert_str_ne(rejection("HTTPRoute gray/new", OWN_ROUTE("x.b.io")), "");
+    /* Its claims would be the newer ones. */
+    ck_assert_str_eq(rejection("HTTPRoute red/new", OWN_ROUTE("a.io")), "");
+    ck_assert_str_eq(rejection("HTTPRoute red/new", OWN_ROUTE("")), "");
+    ck_assert_str_ne(rejection("Gateway red/g", "{gatewayClassName: shoal, listeners: [{hostname: "
+                                                "a.io, port: 8080, protocol: HTTP}]}"),
+                     "");
+}
+END_TEST
+
+START_TEST(a_listener_keeps_its_host_from_an_older_route)
+{
+    put("GRPCRoute red/r", "{parentRefs: [{name: h, namespace: infra}], hostnames: [a.io]}");
+    put("Gateway infra/h", "{gatewayClassName: shoal, listeners: [{name: a, hostname: a.io, port: "
+                           "80, protocol: HTTP}, {name: b, " OPEN "}]}");
+    ck_assert_str_eq(services_host_owner(core_services(c.peers[0].core), "a.io"), "infra");
+}
+END_TEST
+
+START_TEST(a_wildcard_cannot_take_a_top_level_domain_from_a_catch_all)
+{
+    ck_assert_str_eq(rejection("Gateway red/g", GATEWAY_FOR("*.com")), "");
+    apply_ingress("blue", "");
+    ck_assert_str_ne(rejection("Gateway red/g", GATEWAY_FOR("*.com")), "");
+    ck_assert_str_ne(rejection("HTTPRoute red/r", ROUTE_FOR("*.com")), "");
+    ck_assert_str_eq(rejection("Gateway red/g", GATEWAY_FOR("*.a.com")), "");
+}
+END_TEST
+
 START_TEST(only_the_owner_of_a_wildcard_delegates_its_names)
 {
     put("Gateway infra/g", GATEWAY_FOR("*.a.io"));
@@ -598,6 +652,9 @@ int main(void)
     tcase_add_test(tcase, a_reference_to_another_namespace_needs_a_grant);
     tcase_add_test(tcase, a_host_belongs_to_one_namespace_across_ingresses_and_routes);
     tcase_add_test(tcase, an_old_route_cannot_take_a_host_through_its_gateway);
+    tcase_add_test(tcase, a_route_cannot_prepare_to_take_a_host);
+    tcase_add_test(tcase, a_listener_keeps_its_host_from_an_older_route);
+    tcase_add_test(tcase, a_wildcard_cannot_take_a_top_level_domain_from_a_catch_all);
     tcase_add_test(tcase, only_the_owner_of_a_wildcard_delegates_its_names);
     tcase_add_test(tcase, a_namespace_exhausts_only_its_own_budget);
     tcase_add_test(tcase, a_gateway_reports_each_listener);

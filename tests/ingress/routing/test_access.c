@@ -147,7 +147,7 @@ START_TEST(no_spelling_evades_the_rules_of_a_path)
         {.path = "/"},
         {.path = "/admin/public"},
         {.path = "/admin", .access = &policy, .folded_path = "/admin"},
-        {.path = "/exact", .exact = true, .access = &policy, .folded_path = "/exact"},
+        {.path = "/exact", .exact = true, .folded_path = "/exact"}, /* It refuses all requests. */
         {.path = "/caf%C3%A9", .access = &policy, .folded_path = "/caf\xc3\xa9"},
     };
     struct buf space = BUF_INIT;

@@ -6,6 +6,7 @@
 
 #include "routing/balance.h"
 #include "routing/canary.h"
+#include "routing/forward_auth.h"
 #include "routing/routes.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
@@ -120,6 +121,39 @@ START_TEST(conditions_have_the_precedence_of_the_gateway_api)
         routes_find(routes, routes_sort(routes, COUNT(routes)), head.host, head.target,
                     &(struct route_request){&head, conditional[_i].secure, 0});
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, conditional[_i].order);
+}
+END_TEST
+
+START_TEST(a_guest_gets_only_the_host_that_is_shared)
+{
+    static const struct {
+        const char *host;
+        int order;
+    } requests[] = {{"admin.a.io", 1}, {"tls.a.io", 3}, {"x.a.io", 4}, {"b.io", 5}};
+    struct route routes[] = {
+        {"admin.a.io", "", false, 1, NULL, "me", .is_guest = false},
+        {"tls.a.io", "/", false, 2, NULL, "me", .conditions.excludes_http = true},
+        {"*.a.io", "", false, 3, NULL, "me", .is_guest = false},
+        {"*.a.io", "/", false, 4, NULL, "me", .is_guest = true},
+        {"", "/", false, 5, NULL, "me", .is_guest = true},
+    };
+    const size_t count = routes_sort(routes, COUNT(routes));
+    for (int i = 0; i < COUNT(requests); i++) {
+        const struct route *route =
+            routes_find(routes, count, bytes_of(requests[i].host), bytes_of("/"), NULL);
+        ck_assert_int_eq(route != NULL ? (int)route->order : -1, requests[i].order);
+    }
+}
+END_TEST
+
+START_TEST(a_guest_cannot_authenticate_the_clients_of_its_host)
+{
+    static const struct access_policy policy = {.forward = {.path = "/auth", .host = ""}};
+    const struct route protected = {.owner = "me", .access = &policy};
+    struct route server = {"a.io", "/auth", .owner = "me"};
+    ck_assert_ptr_nonnull(forward_auth_find_route(&server, 1, &protected, bytes_of("a.io")));
+    server.is_guest = true;
+    ck_assert_ptr_null(forward_auth_find_route(&server, 1, &protected, bytes_of("a.io")));
 }
 END_TEST
 
@@ -312,6 +346,8 @@ int main(void)
     tcase_add_loop_test(tcase, finds_routes, 0, COUNT(wanted));
     tcase_add_loop_test(tcase, conditions_have_the_precedence_of_the_gateway_api, 0,
                         COUNT(conditional));
+    tcase_add_test(tcase, a_guest_gets_only_the_host_that_is_shared);
+    tcase_add_test(tcase, a_guest_cannot_authenticate_the_clients_of_its_host);
     tcase_add_test(tcase, the_work_for_a_request_is_bounded);
     tcase_add_test(tcase, routes_share_requests_by_weight);
     tcase_add_loop_test(tcase, normalizes_paths, 0, COUNT(spellings));

@@ -18,15 +18,18 @@ struct route {
     /* If several routes match equally well, the one with the lowest value is used. */
     uint64_t order;
     void *target;
-    /* The route's namespace. The route never matches hosts that another namespace owns. */
+    /* The namespace of its host. The route never matches hosts that another namespace owns. */
     const char *owner;
     /* For a canary route, selects the requests that it gets instead of the ordinary route with the
      * same host and path. NULL for an ordinary route. */
     const struct canary *rules;
     const struct route *canary;         /* This route's canary, or NULL. Set by `routes_sort`. */
     const struct access_policy *access; /* NULL if the route serves every request. */
-    const char *folded_path;            /* `routes_fold` of the path; only needed with `access`. */
-    bool spans_labels;                  /* A wildcard also matches several labels. */
+    /* `routes_fold` of the path, if the route has `access` or refuses all requests. Else NULL. */
+    const char *folded_path;
+    bool spans_labels; /* A wildcard also matches several labels. */
+    /* `owner` shares `host` with the route's namespace, but none of its narrower hosts. */
+    bool is_guest;
     struct route_conditions conditions;
     /* Consecutive routes that differ only in their target share the requests by weight. Only the
      * first has the total, which is otherwise 0. */
@@ -58,7 +61,7 @@ const struct route *routes_draw(const struct route *routes, size_t count, const 
  * another path, because it has a ".." segment, a NUL, a "#", or a disguised "/" in its parameters.
  */
 bool routes_fold(struct bytes target, struct buf *path);
-/* Returns true if a pod could read the target as a path of another Ingress that has access rules.
+/* Returns true if a pod could read the target as that of another route with a `folded_path`.
  * For example, "/admin%2Fusers" matches the route for "/" but must not evade the rules of "/admin".
  * The other arguments are those for which `routes_find` returned `matched`. */
 bool routes_is_evasive(const struct route *routes, size_t count, struct bytes host,
