@@ -114,6 +114,7 @@ struct flow_query {
     struct podnet *podnet;
     bool (*selects)(const struct flow_query *query, const struct flow *flow);
     const struct frontend *frontend; /* For `is_stale`. */
+    const bool *is_udp_port;         /* For `is_missed`, by port: a frontend or pod has it. */
 };
 
 static bool is_local_pod(const struct podnet *podnet, uint32_t ip)
@@ -181,8 +182,11 @@ static bool is_missed(const struct flow_query *query, const struct flow *flow)
 {
     const struct podnet *podnet = query->podnet;
     bool has_port = false;
-    if (flow->protocol != IPPROTO_UDP || (flow->status & IPS_DST_NAT) != 0 ||
-        !(podnet_is_in_service_range(podnet, flow->to) || is_local_address(flow->to)))
+    if (flow->protocol != IPPROTO_UDP || (flow->status & IPS_DST_NAT) != 0)
+        return false;
+    /* Anyone can send to a node, so the flows to its other ports must cost little. */
+    if (!podnet_is_in_service_range(podnet, flow->to) &&
+        !(query->is_udp_port[flow->port] && is_local_address(flow->to)))
         return false;
     for (size_t i = 0; i < podnet->frontends_count && !has_port; i++)
         has_port = is_for(podnet, &podnet->frontends[i], flow);
@@ -264,9 +268,16 @@ void podnet_forget_unanswered_flows(struct podnet *podnet)
 
 void podnet_forget_missed_flows(struct podnet *podnet)
 {
-    if (podnet->flows_socket != NULL &&
-        request_by_status(podnet->flows_socket, 0, IPS_DST_NAT) >= 0)
-        forget((struct flow_query){.podnet = podnet, .selects = is_missed});
+    if (podnet->flows_socket == NULL || request_by_status(podnet->flows_socket, 0, IPS_DST_NAT) < 0)
+        return;
+    bool *is_udp_port = MEM_NEW_ARRAY(bool, UINT16_MAX + 1);
+    for (size_t i = 0; i < podnet->frontends_count; i++)
+        is_udp_port[podnet->frontends[i].port] |= podnet->frontends[i].protocol == IPPROTO_UDP;
+    for (size_t i = 0; i < podnet->published_count; i++)
+        is_udp_port[podnet->published[i].port.host.port] |=
+            podnet->published[i].port.protocol == IPPROTO_UDP;
+    forget((struct flow_query){.podnet = podnet, .selects = is_missed, .is_udp_port = is_udp_port});
+    mem_free(is_udp_port);
 }
 
 void podnet_forget_flows(struct podnet *podnet, uint16_t port)
