@@ -170,8 +170,14 @@ bool floating_assign(struct api_request *request, const char *namespace_name, js
         return true;
     }
     struct model_service spec = {.memory = NULL};
-    if (services_have_pools(core_services(core)) && !decode_draft(json, namespace_name, &spec))
-        return true; /* Validation rejects the document, as long as it stays unchanged. */
+    if (services_have_pools(core_services(core)) && !decode_draft(json, namespace_name, &spec)) {
+        /* Validation rejects the document. In case it does not, no unchecked address may remain.
+         * A malformed one stays, because removing it could make the document valid. */
+        if (model_ipv4_parse(model_service_floating_annotation(json)) != 0)
+            model_service_set_floating_ip(
+                json, model_ipv4_parse(model_service_floating_annotation(stored)));
+        return true;
+    }
     arena_init(&arena, SIZE_MAX);
     struct assignment assignment = {.request = request,
                                     .services = core_services(core),
