@@ -8,6 +8,8 @@ WIDER_LIST = Path(__file__).with_name('wider-failures.tsv')
 DOCUMENT = Path(__file__).parents[2] / 'docs/reference/conformance.md'
 # Messages that say nothing about the reason of a failure.
 GENERIC_CAUSES = ['', 'Unexpected error: timed out waiting for the condition occurred']
+# A case whose reason has this prefix depends on timing, and may also pass.
+INTERMITTENT = 'intermittent-'
 
 # `pattern` is a compiled regular expression that must be found in the cause of the failure.
 Expected = collections.namedtuple('Expected', 'reason pattern')
@@ -44,7 +46,8 @@ def objection(result, expected):
     if result.outcome == 'error':
         return 'the case did not run'
     if result.outcome == 'pass':
-        return 'the case passes; remove it from the expected failures' if expected else None
+        must_fail = expected and not expected.reason.startswith(INTERMITTENT)
+        return 'the case passes; remove it from the expected failures' if must_fail else None
     problem = {'fail': 'the case failed', 'timeout': 'the case timed out', 'skip': 'the case skipped itself'}[result.outcome]
     if not expected:
         return problem

@@ -49,14 +49,15 @@ class Harness(unittest.TestCase):
         self.assertEqual([result.outcome for result in self.run_fake('broken', 'passes')], ['error', 'error'])
 
     def test_verdicts(self):
-        def accepted(pattern):
-            expected = pattern and expectations.Expected('listed', re.compile(pattern))
+        def accepted(pattern, reason='listed'):
+            expected = pattern and expectations.Expected(reason, re.compile(pattern))
             return {outcome for outcome in ('pass', 'fail', 'timeout', 'error')
                     if expectations.objection(suite.Result('a case', outcome, 1, 'a step\nno token'), expected) is None}
 
         self.assertEqual(accepted(None), {'pass'})
         self.assertEqual(accepted('no tok.n'), {'fail', 'timeout'})
         self.assertEqual(accepted('no quota'), set())
+        self.assertEqual(accepted('no quota', 'intermittent-listed'), {'pass'})
         self.assertEqual(accepted('a step'), set())  # The rest of the log does not count.
 
     def test_a_listed_case_that_fails_for_another_reason_is_reported(self):
