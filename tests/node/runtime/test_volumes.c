@@ -566,7 +566,7 @@ static const char *files_of(const char *items)
 
 struct copy_step {
     const char *container, *user, *sub_path, *files;
-    const char *script; /* Runs in the mounted directory, and must succeed. */
+    const char *script; /* Runs in the mounted directory, and must succeed. NULL: the copy fails. */
 };
 
 #define IS(path, text) "test \"$(cat " path ")\" = " text " && "
@@ -591,6 +591,10 @@ static const struct copy_step copy_histories[][4] = {
      {"a", "", NULL, "f=1", IS("f", "2")},
      {"b", "", NULL, "f=1", IS("f", "1")}},
     {{"a", "", NULL, "f=1", "echo mine >f && "}, {"b", "", NULL, "f=1", IS("f", "mine")}},
+    /* A rollback undoes a copy that has failed halfway. */
+    {{"a", "", NULL, "f=1 g=1", "mkdir z && "},
+     {"a", "", NULL, "f=2 z=2", NULL},
+     {"a", "", NULL, "f=1 g=1", IS("f", "1") IS("g", "1")}},
     /* A subdirectory leaves the rest alone. */
     {{"a", "", NULL, "f=1 sub/g=1 subway=1", ""},
      {"b", "", "sub", "h=2", IS("h", "2") "test ! -e g && "},
@@ -618,6 +622,11 @@ static const struct copy_step copy_histories[][4] = {
      {"a", "", NULL, "d/victim=2 g=2", IS("outside/victim", "2") IS("g", "2")}},
 };
 
+static bool has_failed_copy(struct rig *the_rig, void *number)
+{
+    return strstr(rig_pod(the_rig, *(unsigned *)number)->status.message, "cannot copy") != NULL;
+}
+
 static void run_copy_step(unsigned number, const struct copy_step *step)
 {
     struct rig_spec spec;
@@ -632,7 +641,8 @@ static void run_copy_step(unsigned number, const struct copy_step *step)
                                           .kind = RUNTIME_VOLUME_HOST_PATH,
                                           .host_path = volume_dir,
                                           .persistent = true};
-    snprintf(script, sizeof(script), "cd /work && %strue", step->script);
+    snprintf(script, sizeof(script), "cd /work && %strue",
+             step->script != NULL ? step->script : "");
     rig_script(&rig, &spec, number, script);
     spec.pod.volumes = &volume;
     spec.pod.volumes_count = 1;
@@ -643,6 +653,12 @@ static void run_copy_step(unsigned number, const struct copy_step *step)
     spec.containers[0].mounts = &mount;
     spec.containers[0].mounts_count = 1;
     rig_start(&rig, &spec);
+    if (step->script == NULL) {
+        rig_wait(&rig, has_failed_copy, &number, "the failure");
+        rig_stop(&rig, number, 0);
+        rig_wait_gone(&rig, number);
+        return;
+    }
     rig_wait_terminated(&rig, number);
     const struct runtime_termination *end = &rig_pod(&rig, number)->containers[0].last;
     ck_assert_msg(end->exit_code == 0, "step %u: %s %s", number, script, end->message);

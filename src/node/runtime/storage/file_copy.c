@@ -335,8 +335,13 @@ static int update_directory(struct copying *copying, json_t *index, struct error
     copying->state_fd = state_fd;
     if (state_fd < 0)
         return error_set_errno(error, errno, "cannot open " FILE_COPY_STATE_NAME);
-    if (apply_changes(copying, last == NULL && copy->is_writer && copying->uid != 0, error) < 0)
+    if (apply_changes(copying, last == NULL && copy->is_writer && copying->uid != 0, error) < 0) {
+        /* The directory matches neither version now, so a return to the last one has work to do. */
+        if (last != NULL)
+            (void)json_object_set_new(versions, buf_text(&key), json_null());
+        (void)write_index(copying, index, &ERROR_INIT);
         return -1;
+    }
     (void)json_object_set(versions, buf_text(&key), version);
     return write_index(copying, index, error);
 }
