@@ -55,7 +55,9 @@ static int override_model(const struct up *up, struct error *error)
     json_t *model = service_model(up->project.compose, cli_operand(arguments, 0));
     const char *entrypoint = cli_value(arguments, "entrypoint");
     json_auto_t *command = json_array();
-    for (size_t i = 1; i < cli_operands_count(arguments); i++)
+    const bool has_separator =
+        cli_operands_count(arguments) > 1 && strcmp(cli_operand(arguments, 1), "--") == 0;
+    for (size_t i = has_separator ? 2 : 1; i < cli_operands_count(arguments); i++)
         if (json_array_append_new(command, json_string(cli_operand(arguments, i))) < 0)
             return error_set(error, ERROR_INVALID, "argument %zu is not valid UTF-8", i);
     if (model == NULL)
