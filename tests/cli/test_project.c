@@ -39,22 +39,65 @@ START_TEST(up_refuses_the_volume_of_another_project)
 }
 END_TEST
 
+/* The new volume is mounted at the old path, or above it. */
 START_TEST(up_refuses_to_switch_the_storage_of_a_service)
 {
-    static const struct fake_exchange script[] = {
+    char body[512];
+    (void)snprintf(body, sizeof(body),
+                   "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
+                   "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":["
+                   "{\"name\":\"v\",\"mountPath\":\"%s\"}]}],"
+                   "\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/srv\"}}]}}}}",
+                   _i == 0 ? "/data" : "/data/db");
+    const struct fake_exchange script[] = {
         {.status = 404},
         {.status = 200, .body = "{}"}, /* The PVC. */
         {.status = 404},
         {.status = 200, .body = "{}"}, /* The Service. */
-        {.status = 200,
-         .body = "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
-                 "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":["
-                 "{\"name\":\"v\",\"mountPath\":\"/data\"}]}],"
-                 "\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/srv\"}}]}}}}"},
+        {.status = 200, .body = body},
     };
     struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "its data at /data is in /srv of its node, but it would get volume data");
+    EXPECT_HAS(run.err, _i == 0
+                            ? "/data is in /srv of its node, but it would get volume data instead"
+                            : "but it would get volume data, directory db instead");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* In a new project, ./state/db would be a part of the PVC of ./state. */
+START_TEST(up_keeps_a_directory_in_its_volume)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 200,
+         .body = "{\"items\":[{" METADATA "\"shop-dir-state-db\","
+                 "\"annotations\":{\"shoal.dev/compose-bind\":\"true\"}}}]}"},
+        {.request = "GET " CORE "persistentvolumeclaims/shop-dir-state-db", .status = 403},
+    };
+    struct fake_run run =
+        FAKE_RUN(script, "up", "-f",
+                 fake_file("compose.yaml", "{name: shop, services: {db: {image: d, "
+                                           "volumes: ['./state/db:/data', './state:/all']}}}"));
+    EXPECT_HAS(run.err, "/data is kept in the volume shop-dir-state-db;");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(down_keeps_the_volumes_of_a_namesake_that_is_down)
+{
+    static const struct fake_exchange script[] = {
+        NO_WORKLOADS,
+        NOTHING,
+        NOTHING,
+        {.status = 200,
+         .body = "{\"items\":[{" METADATA "\"data\",\"annotations\":"
+                 "{\"compose.shoal.dev/directory\":\"/elsewhere\"}}}]}"}};
+    struct fake_run run = FAKE_RUN(
+        script, "down", "--volumes", "-f",
+        fake_file("compose.yaml",
+                  "{services: {db: {image: d, volumes: ['data:/d']}}, volumes: {data: {}}}"));
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "nothing was changed: volume data of project");
     fake_run_fini(&run);
 }
 END_TEST
@@ -224,6 +267,11 @@ START_TEST(up_asks_before_a_volume_chooses_the_node_of_a_host_directory)
         {.status = 200, .body = "{}"}, /* The Namespace. */
         NOTHING,
         {.status = 200, .body = "{\"node\":\"m1\"}"},
+        /* Another project has used the path, but on a node that is gone. */
+        {.status = 200,
+         .body = "{" METADATA "\"default\",\"annotations\":{\"host-paths.compose.shoal.dev/old\":"
+                 "\"{\\\"/srv/db\\\":\\\"m2\\\"}\"}}}"},
+        {.contains = "m2", .status = 404},
     };
     struct fake_run run = FAKE_RUN(
         script, "up", "-f",
@@ -581,7 +629,9 @@ int main(void)
     Suite *suite = suite_create("cli/project");
     TCase *tests = tcase_create("project");
     tcase_add_test(tests, up_refuses_the_volume_of_another_project);
-    tcase_add_test(tests, up_refuses_to_switch_the_storage_of_a_service);
+    tcase_add_loop_test(tests, up_refuses_to_switch_the_storage_of_a_service, 0, 2);
+    tcase_add_test(tests, up_keeps_a_directory_in_its_volume);
+    tcase_add_test(tests, down_keeps_the_volumes_of_a_namesake_that_is_down);
     tcase_add_loop_test(tests, down_leaves_the_project_of_another_directory_alone, 0,
                         sizeof(origins) / sizeof(origins[0]));
     tcase_add_test(tests, up_asks_before_it_replaces_a_container_that_has_data);

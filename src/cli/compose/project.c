@@ -135,6 +135,21 @@ int compose_project_add_image_volumes(struct compose_project *project, const jso
     return project->source->errors_count == 0 ? 0 : -1;
 }
 
+bool compose_project_has_bind_claims(const struct compose_project *project)
+{
+    JSON_ARRAY_FOREACH (object, project->objects)
+        if (has_key(field_at(object, "metadata.annotations"), COMPOSE_ANNOTATION_BIND))
+            return true;
+    return false;
+}
+
+int compose_project_keep_claims(struct compose_project *project, json_t *names)
+{
+    project->source->existing_claims = source_keep(project->source, json_incref(names));
+    binds_forget_notes(project->source);
+    return compose_project_add_image_volumes(project, NULL);
+}
+
 bool compose_workload_lacks_volume(const json_t *workload, const char *path)
 {
     return volumes_lack(compose_pod_spec(workload), path);

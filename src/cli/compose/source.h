@@ -41,6 +41,7 @@ struct compose_source {
     json_t *kept;            /* Values that `struct compose_project` points into. */
     /* By name, the services without an active profile. One of `kept`. */
     json_t *inactive_services;
+    json_t *existing_claims; /* The set of the project's PVCs, if it matters. One of `kept`. */
 };
 
 struct compose_source *source_new(const struct compose_options *options);

@@ -15,14 +15,19 @@ static bool is_in_files(const struct project *project, const json_t *object)
            compose_project_has_workload(project->compose, project_name(object));
 }
 
-/* A workload without a record is from an earlier version. It counts as foreign only if the files
- * have none of the project's workloads. */
+static bool is_overridden(const struct cli_arguments *arguments)
+{
+    return arguments_accepts(arguments, "remove-orphans") &&
+           cli_values_count(arguments, "remove-orphans") > 0;
+}
+
+/* An object without a record is from an earlier version. A workload then counts as foreign only if
+ * the files have none of the project's workloads. */
 static bool is_foreign(const struct project *project, const json_t *object, bool has_overlap)
 {
     const char *directory = project_annotation(object, ANNOTATION_DIRECTORY);
-    return compose_is_workload(project_kind(object)) &&
-           (directory[0] != '\0' ? strcmp(directory, project->compose->directory) != 0
-                                 : !has_overlap);
+    return directory[0] != '\0' ? strcmp(directory, project->compose->directory) != 0
+                                : compose_is_workload(project_kind(object)) && !has_overlap;
 }
 
 int origin_check_objects(const struct project *project, const struct cli_arguments *arguments,
@@ -32,27 +37,28 @@ int origin_check_objects(const struct project *project, const struct cli_argumen
         arguments_accepts(arguments, "volumes") && cli_flag(arguments, "volumes", false);
     buf_auto_t text = BUF_INIT;
     bool has_overlap = false;
-    if (!project->compose->has_directory_name ||
-        (arguments_accepts(arguments, "remove-orphans") &&
-         cli_values_count(arguments, "remove-orphans") > 0))
+    if (!project->compose->has_directory_name || is_overridden(arguments))
         return 0;
     JSON_ARRAY_FOREACH (object, objects)
         has_overlap = has_overlap || is_in_files(project, object);
     JSON_ARRAY_FOREACH (object, objects) {
         const char *directory = project_annotation(object, ANNOTATION_DIRECTORY);
+        const bool is_volume = project_kind(object)->owns_volume_data;
         if (!is_foreign(project, object, has_overlap))
             continue;
         buf_clear(&text);
-        buf_printf(&text, "service %s of project %s was deployed from %.120s", project_name(object),
-                   project->compose->name, directory[0] != '\0' ? directory : "other files");
-        if (deletes_data || !is_in_files(project, object))
+        buf_printf(&text, "%s %s of project %s was deployed from %.120s",
+                   is_volume ? "volume" : "service", project_name(object), project->compose->name,
+                   directory[0] != '\0' ? directory : "other files");
+        if (deletes_data || (!is_volume && !is_in_files(project, object)))
             return error_set(error, ERROR_CONFLICT,
                              "nothing was changed: %s; if this is another project, set `name` in "
                              "its file or use --namespace; if it is the same, add --remove-orphans",
                              buf_text(&text));
     }
     if (text.size_bytes > 0) {
-        buf_append_text(&text, "; if this is another project, set `name` in its file");
+        buf_append_text(&text, "; if this is another project, set `name` in its file; if it is the "
+                               "same, --remove-orphans ends this warning");
         output_warning(project->cli, buf_text(&text));
     }
     return 0;
@@ -67,9 +73,19 @@ int origin_check(const struct project *project, const struct cli_arguments *argu
     return origin_check_objects(project, arguments, objects, error);
 }
 
+/* A volume keeps its first record, so that a namesake's `up` does not make it the owner. */
+static bool takes_record(const struct project *project, const struct cli_arguments *arguments,
+                         const json_t *object)
+{
+    return project_kind(object)->owns_volume_data
+               ? project_annotation(object, ANNOTATION_DIRECTORY)[0] == '\0' ||
+                     is_overridden(arguments)
+               : is_in_files(project, object);
+}
+
 /* The record is not in the manifests, so that another checkout makes no new revision and runs no
  * Job again. */
-void origin_record(const struct project *project)
+void origin_record(const struct project *project, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     const char *directory = project->compose->directory;
@@ -79,7 +95,7 @@ void origin_record(const struct project *project)
         return;
     int result = project_list(project, &objects, &error);
     JSON_ARRAY_FOREACH (object, objects) {
-        if (result == 0 && is_in_files(project, object) &&
+        if (result == 0 && takes_record(project, arguments, object) &&
             strcmp(project_annotation(object, ANNOTATION_DIRECTORY), directory) != 0)
             result = project_write(project, "PATCH", object, PATCH_MERGE, patch, &error);
     }

@@ -1,6 +1,6 @@
 /* Tells apart projects that have the same name only because their directories do (docs/adr/0223).
- * Each workload records the directory from which it was last deployed. Nothing here applies to a
- * project whose name was chosen. */
+ * Each workload records the directory from which it was last deployed, and each volume the first.
+ * Nothing here applies to a project whose name was chosen. */
 #ifndef SHOAL_CLI_PROJECT_ORIGIN_H
 #define SHOAL_CLI_PROJECT_ORIGIN_H
 
@@ -14,7 +14,8 @@ int origin_check_objects(const struct project *project, const struct cli_argumen
 /* The same, but lists the objects. */
 int origin_check(const struct project *project, const struct cli_arguments *arguments,
                  struct error *error);
-/* Records the directory in the workloads that the files have. Prints a warning if it fails. */
-void origin_record(const struct project *project);
+/* Records the directory in the volumes and in the workloads that the files have. Prints a warning
+ * if it fails. */
+void origin_record(const struct project *project, const struct cli_arguments *arguments);
 
 #endif

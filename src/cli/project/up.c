@@ -119,8 +119,8 @@ int up_init(struct up *up, struct cli *cli)
 
 int up_prepare(struct up *up, struct error *error)
 {
-    bool has_failed = up_name_configs(up, error) < 0 || up_validate(up, error) < 0 ||
-                      up_check_external_volumes(up, error) < 0 ||
+    bool has_failed = up_keep_claims(up, error) < 0 || up_name_configs(up, error) < 0 ||
+                      up_validate(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
                       origin_check(&up->project, up->arguments, error) < 0 ||
                       up_pull(up, error) < 0 || up_build(up, error) < 0 ||
                       up_add_image_volumes(up, error) < 0 || up_place(up, error) < 0;
@@ -134,7 +134,7 @@ static int deploy(struct up *up, struct error *error)
     if (!has_failed) {
         orphans = find_orphans(up, objects);
         has_failed = up_deploy(up, objects, orphans, "shoal up", error) < 0;
-        origin_record(&up->project);
+        origin_record(&up->project, up->arguments);
     }
     return has_failed ? -1 : 0;
 }

@@ -112,8 +112,10 @@ static int check_owner(const struct project *project, const json_t *live, struct
         return 0;
     return error_set(error, ERROR_EXISTS,
                      "it exists in namespace %s and belongs to %s%s; rename it in the Compose "
-                     "file, or choose another namespace with --namespace",
-                     project->namespace_name, owner[0] != '\0' ? "project " : "no project", owner);
+                     "file, or choose another namespace with --namespace%s",
+                     project->namespace_name, owner[0] != '\0' ? "project " : "no project", owner,
+                     owner[0] != '\0' ? "; if the project was renamed, set `name` to the old one"
+                                      : "");
 }
 
 /* A Job is replaced instead of updated, so it is validated as a new object. */

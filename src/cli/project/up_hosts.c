@@ -19,10 +19,12 @@ struct up_service *up_group_service(const struct up *up, const json_t *index)
 
 /* ---- The record */
 
+#define RECORD_PREFIX "host-paths.compose.shoal.dev/"
+
 /* The record is an annotation of the Namespace, which its editors can neither write nor delete. */
 static json_t *record_key(const struct project *project)
 {
-    return json_sprintf("host-paths.compose.shoal.dev/%s", project->compose->label);
+    return json_sprintf(RECORD_PREFIX "%s", project->compose->label);
 }
 
 /* Gets a new map from paths to the names of nodes, or NULL if the user sees no record. */
@@ -180,6 +182,20 @@ int up_hosts_find(const struct up *up, const json_t *group, struct buf *node,
                      buf_text(&text), named);
     output_warning(up->project.cli, json_text(message));
     return up->project.is_dry_run ? 0 : cli_confirm(up->project.cli, up->arguments, error);
+}
+
+void up_hosts_find_shared(const struct up *up, const json_t *group, struct buf *node)
+{
+    json_auto_t *live = NULL;
+    (void)resource_get(up->project.client, &model_kind_namespace, "", up->project.namespace_name,
+                       &live, &ERROR_INIT);
+    JSON_OBJECT_FOREACH (key, text, field_at(live, "metadata.annotations")) {
+        json_auto_t *record =
+            string_has_prefix(key, RECORD_PREFIX) ? json_loads(json_text(text), 0, NULL) : NULL;
+        JSON_ARRAY_FOREACH (path, field_at(group, "paths"))
+            if (node->size_bytes == 0)
+                buf_append_text(node, json_text(json_object_get(record, json_text(path))));
+    }
 }
 
 /* ---- Pinning */

@@ -24,5 +24,8 @@ int up_hosts_confirm(const struct up *up, const json_t *group, const char *node,
                      struct error *error);
 /* Records that the group's paths are on `node`, and restricts the pods that mount them to it. */
 int up_hosts_pin(const struct up *up, const json_t *group, const char *node, struct error *error);
+/* Appends the node on which another project of the namespace has used one of the group's paths, if
+ * any. That may be this project under an earlier name. */
+void up_hosts_find_shared(const struct up *up, const json_t *group, struct buf *node);
 
 #endif

@@ -211,7 +211,7 @@ static bool has_local_path(const struct placing *placing)
 static int choose_host(const struct placing *placing, struct buf *node, struct error *error)
 {
     const struct project *project = &placing->up->project;
-    buf_auto_t path = BUF_INIT;
+    buf_auto_t path = BUF_INIT, shared = BUF_INIT;
     json_auto_t *list = NULL;
     images_namespace_path(project->namespace_name, "namespacedimages", &path);
     if (client_get(project->client, buf_text(&path), &list, error) < 0)
@@ -221,6 +221,11 @@ static int choose_host(const struct placing *placing, struct buf *node, struct e
     if (has_local_path(placing) && predict_node(placing, own, false, node, error) < 0 &&
         !is_demanding(placing, false))
         return -1;
+    if (node->size_bytes == 0)
+        up_hosts_find_shared(placing->up, placing->group, &shared);
+    if (shared.size_bytes > 0 &&
+        predict_node(placing, buf_text(&shared), false, node, &ERROR_INIT) == 0)
+        return 0;
     if (node->size_bytes == 0 && choose_among_volumes(placing, node, error) < 0)
         return -1;
     const bool has_volumes = node->size_bytes > 0;

@@ -31,17 +31,42 @@ static void describe_storage(const json_t *workload, const json_t *mount, struct
         buf_printf(text, ", directory %s", field_text(mount, "subPath"));
 }
 
+/* Returns the mount at `target`, or else the innermost one that would store what is written there.
+ * An image's VOLUME gets no volume of its own inside of such a mount. */
+static const json_t *find_successor(const json_t *manifest, const char *target)
+{
+    const json_t *found = field_find(mounts_of(manifest), "mountPath", target);
+    size_t found_length = found != NULL ? SIZE_MAX : 0;
+    JSON_ARRAY_FOREACH (mount, mounts_of(manifest)) {
+        const char *outer = field_text(mount, "mountPath");
+        buf_auto_t storage = BUF_INIT;
+        describe_storage(manifest, mount, &storage);
+        if (storage.size_bytes > 0 && !field_true(mount, "readOnly") &&
+            strlen(outer) > found_length && strlen(outer) < strlen(target) &&
+            compose_paths_overlap(outer, target)) {
+            found = mount;
+            found_length = strlen(outer);
+        }
+    }
+    return found;
+}
+
 static int check_mount(const json_t *live, const json_t *old_mount, const json_t *manifest,
                        struct error *error)
 {
     const char *target = field_text(old_mount, "mountPath");
-    const json_t *new_mount = field_find(mounts_of(manifest), "mountPath", target);
+    const json_t *new_mount = find_successor(manifest, target);
     buf_auto_t before = BUF_INIT, after = BUF_INIT;
     int result = 0;
     if (new_mount == NULL || field_true(old_mount, "readOnly"))
         return 0;
+    const size_t outer_length = strlen(field_text(new_mount, "mountPath"));
     describe_storage(live, old_mount, &before);
     describe_storage(manifest, new_mount, &after);
+    if (target[outer_length] != '\0')
+        buf_printf(&after, "%s%s",
+                   field_text(new_mount, "subPath")[0] != '\0' ? "/" : ", directory ",
+                   target + outer_length + (target[outer_length] == '/'));
     if (before.size_bytes > 0 && strcmp(buf_text(&before), buf_text(&after)) != 0)
         result = error_set(error, ERROR_CONFLICT,
                            "its data at %s is in %s, but it would get %s instead; if that is "
@@ -58,6 +83,22 @@ int up_check_storage(const json_t *live, const json_t *manifest, struct error *e
         if (check_mount(live, mount, manifest, error) < 0)
             return -1;
     return 0;
+}
+
+int up_keep_claims(struct up *up, struct error *error)
+{
+    json_auto_t *claims = json_array(), *names = json_object();
+    if (!compose_project_has_bind_claims(up->project.compose))
+        return 0;
+    if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, claims, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (claim, claims)
+        if (project_annotation(claim, COMPOSE_ANNOTATION_BIND)[0] != '\0')
+            (void)json_object_set_new(names, project_name(claim), json_true());
+    return compose_project_keep_claims(up->project.compose, names) == 0
+               ? 0
+               : error_set(error, ERROR_INVALID,
+                           "nothing was changed: the directories cannot keep their volumes");
 }
 
 bool up_writes_data(const json_t *workload)

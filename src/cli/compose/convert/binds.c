@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/json_foreach.h"
+#include "base/memory_auto.h"
 #include "convert/convert.h"
 #include "load/load.h"
 
@@ -19,22 +20,6 @@ static bool is_local(const struct conversion *conversion, const char *path)
 {
     return has_key(conversion->source->local_paths, path) ||
            path_is_within(path, conversion->project->directory);
-}
-
-json_t *binds_index(json_t *services)
-{
-    json_t *binds = json_object();
-    JSON_OBJECT_FOREACH (name, service, services) {
-        JSON_ARRAY_FOREACH (entry, json_object_get(service, "volumes")) {
-            if (!text_is(entry, "type", "bind"))
-                continue;
-            json_auto_t *path = path_simplify(field_text(entry, "source"));
-            put(binds, json_text(path),
-                json_boolean(!has_key(entry, "read_only") ||
-                             json_is_true(json_object_get(binds, json_text(path)))));
-        }
-    }
-    return binds;
 }
 
 /* ---- Paths of the node */
@@ -111,9 +96,9 @@ static const char *claim_root(const struct conversion *conversion, const char *p
 }
 
 /* Returns true if some service can write to the directory or below it. */
-static bool is_written_below(const struct conversion *conversion, const char *path)
+static bool is_written_below(json_t *binds, const char *path)
 {
-    JSON_OBJECT_FOREACH (other, is_written, conversion->binds) {
+    JSON_OBJECT_FOREACH (other, is_written, binds) {
         if (json_is_true(is_written) && path_is_within(other, path))
             return true;
     }
@@ -132,13 +117,35 @@ static const char *portable_part(const struct conversion *conversion, const char
     return strrchr(path, '/');
 }
 
+static void name_claim(const struct conversion *conversion, const char *root,
+                       char ret_name[static NAME_BYTES_MAX])
+{
+    convert_name(ret_name, "%s-dir%s", conversion->project->name, portable_part(conversion, root));
+}
+
+/* Returns the directory whose PVC has `path`, as a new string. That is the nearest one that has a
+ * PVC already, so that the data stays in sight when other mounts come and go. */
+static json_t *find_holder(const struct conversion *conversion, const char *path)
+{
+    const char *top = conversion->project->directory, *root = claim_root(conversion, path);
+    MEM_AUTO char *rest = mem_strdup(path);
+    char name[NAME_BYTES_MAX];
+    do {
+        name_claim(conversion, rest, name);
+        if (has_key(conversion->source->existing_claims, name))
+            return json_string(rest);
+        *strrchr(rest, '/') = '\0';
+    } while (rest[0] != '\0' && path_is_within(rest, top) && strcmp(rest, top) != 0);
+    return json_string(root);
+}
+
 static void mount_claim(struct service *service, const char *from, struct mount mount,
                         const struct model_path *path)
 {
-    const struct conversion *conversion = service->conversion;
-    const char *root = claim_root(conversion, from);
+    json_auto_t *holder = find_holder(service->conversion, from);
+    const char *root = json_text(holder);
     char name[NAME_BYTES_MAX];
-    convert_name(name, "%s-dir%s", conversion->project->name, portable_part(conversion, root));
+    name_claim(service->conversion, root, name);
     mount.subpath = from + strlen(root) + (from[strlen(root)] == '/');
     json_auto_t *annotations = json_pack("{s:s}", COMPOSE_ANNOTATION_BIND, "true");
     volumes_add_storage(service,
@@ -169,7 +176,7 @@ static void mount_copy(struct service *service, const char *from, const struct f
 static void mount_directory(struct service *service, const char *from, const struct files *files,
                             const struct mount *mount, const struct model_path *path)
 {
-    bool is_written = is_written_below(service->conversion, from) ||
+    bool is_written = is_written_below(service->conversion->binds, from) ||
                       strcmp(claim_root(service->conversion, from), from) != 0;
     bool is_empty = json_array_size(files->items) == 0;
     if (is_written && files->has_data) {
@@ -201,7 +208,7 @@ static void mount_file(struct service *service, const char *from, const struct f
     bool has_data = files->has_data || path_is_within(mount->target, "/var/lib") ||
                     strstr(mount->target, "/data/") != NULL;
     bool is_input = ending != NULL && string_in_list(ending, inputs) && files->size_bytes > 0;
-    if (has_data && !is_input && is_written_below(service->conversion, from)) {
+    if (has_data && !is_input && is_written_below(service->conversion->binds, from)) {
         binds_mount_host(service, from, "File", mount, path);
         return;
     }
@@ -276,4 +283,94 @@ void binds_mount(struct service *service, const json_t *entry, struct mount moun
                                                  : "Directory",
                          &mount, path);
     }
+}
+
+/* ---- Directories that several services see */
+
+static void index_service(const json_t *service, json_t *binds)
+{
+    JSON_ARRAY_FOREACH (entry, json_object_get(service, "volumes")) {
+        if (!text_is(entry, "type", "bind"))
+            continue;
+        json_auto_t *path = path_simplify(field_text(entry, "source"));
+        put(binds, json_text(path),
+            json_boolean(!has_key(entry, "read_only") ||
+                         json_is_true(json_object_get(binds, json_text(path)))));
+    }
+}
+
+/* A directory that a service of an inactive profile writes to counts too, so that its readers see
+ * what `shoal run` puts there. It never displaces the PVC of an active service. */
+json_t *binds_index(const struct conversion *conversion)
+{
+    json_auto_t *active = json_object(), *inactive = json_object();
+    JSON_OBJECT_FOREACH (name, service, conversion->services)
+        index_service(service, active);
+    JSON_OBJECT_FOREACH (name, service, conversion->source->inactive_services)
+        index_service(service, inactive);
+    json_t *binds = json_copy(active);
+    JSON_OBJECT_FOREACH (path, is_written, inactive)
+        if (json_is_true(is_written) && is_local(conversion, path) &&
+            strcmp(path, conversion->project->directory) != 0 && !is_written_below(active, path) &&
+            may_become_claim(path))
+            put(binds, path, json_true());
+    return binds;
+}
+
+/* Returns true if the service mounts something at `target`, or between `outer` and it. */
+static bool is_hidden(const struct service *service, const char *outer, const char *target)
+{
+    JSON_ARRAY_FOREACH (mount, json_object_get(service->container, "volumeMounts")) {
+        json_auto_t *other = path_simplify(field_text(mount, "mountPath"));
+        if (path_is_within(target, json_text(other)) && !path_is_within(outer, json_text(other)))
+            return true;
+    }
+    return false;
+}
+
+/* `outer` is the container's mount of the directory `from`. */
+static void mount_nested(struct service *service, const char *from, const json_t *outer)
+{
+    const struct conversion *conversion = service->conversion;
+    const struct model_path *path = SERVICE_PATH(service->result->name);
+    const bool read_only = field_true(outer, "readOnly");
+    json_auto_t *own = find_holder(conversion, from);
+    json_auto_t *base = path_simplify(field_text(outer, "mountPath"));
+    /* The PVC of the whole project may have data of its own below any path. */
+    if (!read_only && strcmp(from, conversion->project->directory) == 0)
+        return;
+    JSON_OBJECT_FOREACH (other, is_written, conversion->binds) {
+        if (!json_is_true(is_written) || !path_is_within(other, from) || strcmp(other, from) == 0)
+            continue;
+        json_auto_t *holder = find_holder(conversion, other);
+        json_auto_t *target = json_sprintf("%s%s", json_text(base), other + strlen(from));
+        if (json_equal(holder, own) || is_hidden(service, json_text(base), json_text(target)) ||
+            !may_become_claim(other))
+            continue;
+        mount_claim(service, other,
+                    (struct mount){.target = json_text(target), .read_only = read_only}, path);
+        /* The node creates mount points in a read-only volume only if it copies files there. */
+        if (is_missing(from) && !json_is_true(json_object_get(conversion->binds, from)))
+            copies_deliver(service, &(struct files){.is_directory = true},
+                           field_text(outer, "mountPath"), path);
+    }
+}
+
+void binds_mount_nested(struct service *service)
+{
+    JSON_OBJECT_FOREACH (target, item,
+                         json_object_get(service->conversion->mounts, service->result->name)) {
+        const json_t *mount =
+            field_find(json_object_get(service->container, "volumeMounts"), "mountPath", target);
+        const json_t *volume =
+            field_find(json_object_get(service->pod, "volumes"), "name", field_text(mount, "name"));
+        json_auto_t *from = path_simplify(field_text(item, "entry.source"));
+        if (text_is(item, "entry.type", "bind") && has_key(volume, "persistentVolumeClaim"))
+            mount_nested(service, json_text(from), mount);
+    }
+}
+
+void binds_forget_notes(struct compose_source *source)
+{
+    (void)json_object_del(source->notes, COPY_NOTE);
 }

@@ -222,8 +222,8 @@ void convert_project(struct compose_project *project, const json_t *image_volume
                                     .workloads = json_array(),
                                     .origins = json_object(),
                                     .mounts = json_object(),
-                                    .binds = binds_index(services),
                                     .image_volumes = image_volumes};
+    conversion.binds = binds_index(&conversion);
     if (json_object_size(services) == 0)
         source_error(source, MODEL_PATH_ROOT, "the project has no active services");
     convert_fields(source, NULL, spec_project, project->model, MODEL_PATH_ROOT);

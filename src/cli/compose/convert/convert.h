@@ -187,7 +187,11 @@ void volumes_add_from_image(struct service *service);
 /* Returns true for a path such as /proc, whose contents are not data of one node. */
 bool binds_is_on_every_host(const char *path);
 /* Returns a new value for `conversion.binds`. */
-json_t *binds_index(json_t *services);
+json_t *binds_index(const struct conversion *conversion);
+/* Mounts the PVCs of the directories that are inside the service's other bind mounts. */
+void binds_mount_nested(struct service *service);
+/* Drops the notes that name the PVCs of directories, before those are chosen again. */
+void binds_forget_notes(struct compose_source *source);
 void binds_mount(struct service *service, const json_t *entry, struct mount mount,
                  const struct model_path *path);
 

@@ -216,6 +216,7 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
                                      .is_private = mount->recursion != RUNTIME_RECURSION_DEFAULT,
                                      .propagation = mount->propagation};
         set_source(pod, arena, mount->volume, bind);
+        bind->allows_mount_points |= mount->gets_files;
     }
     for (size_t i = 0; i < container->files_count; i++)
         binds[count++] = (struct launch_bind){.source = container->files[i].source,
