@@ -35,6 +35,11 @@ def each_responds(table):
         responds(request, wanted)
 
 
+def only_shoal(wanted, address=rig.SHOAL_ADDRESS):
+    for request, outcome in wanted.items():
+        rig.expect(f"{request} at {address}", lambda: (seen := rig.send(address, request)).get("backend", seen["status"]), outcome)
+
+
 # ---- GatewayClasses and Gateways
 
 
@@ -234,10 +239,55 @@ def HTTPRouteServiceTypes():
 
 @case
 def HTTPRouteMultipleGateways():
-    """Upstream's case expects "v3" at the second Gateway. In Shoal, as in Traefik, both Gateways have the same addresses."""
+    """Traefik has one address for all Gateways."""
+    apply(gateway("public"), route("public", rule("v1", match("/public")), parents=[parent("public")]))
+    apply(pool("10.77.0.201-10.77.0.202"))
     apply(gateway("main"), gateway("other"), route("both", rule("v1", match("/both")), parents=[parent("main"), parent("other")]),
           route("first", rule("v2")), route("second", rule("v3"), parents=[parent("other")]))
-    each_responds({"/both": "v1", "/": "v2"})
+    only_shoal({"/both": "v1", "/": "v2", "/public": "v2"}, address_of("main"))
+    only_shoal({"/both": "v1", "/": "v3", "/public": "v3"}, address_of("other"))
+    only_shoal({"/both": 404, "/": 404, "/public": "v1"})
+
+
+def pool(*addresses, **fields):
+    return thing("AddressPool", "lan", None, "shoal.dev/v1", spec={"addresses": addresses, **fields})
+
+
+def address_of(name):
+    status_is("Gateway", name)
+    return rig.read("Gateway", name)["status"]["addresses"][0]["value"]
+
+
+def is_rejected(wanted, each):
+    try:
+        rig.shoal("apply", "-f", "-", objects=[each])
+    except AssertionError as error:
+        assert wanted in str(error), error
+    else:
+        raise AssertionError(f"{each} was accepted")
+
+
+@case
+def a_gateway_requests_and_keeps_its_address():
+    shared, own = "10.77.0.200", "10.77.0.203"
+    tls = listener("tls", ref("tls", "Secret"))
+    apply(pool(own, ingress=shared, autoAssign=False))
+    apply(gateway("main", listener(), tls, addresses=[{"value": own}]), route("private", rule("v1")),
+          gateway("public", addresses=[{"value": shared}]), route("public", rule("v2", match("/public")), parents=[parent("public")]))
+    only_shoal({"/": "v1", "https://a.example/": "v1"}, own)
+    only_shoal({"/": 404, "/public": "v2"}, shared)
+    is_rejected("is in use", gateway("other", addresses=[{"value": own}]))
+    is_rejected("no AddressPool has a free address", gateway("other", addresses=[{"type": "IPAddress"}]))
+    is_rejected("used by a Gateway", thing("Service", "db", INFRA, "v1", spec={"type": "LoadBalancer", "loadBalancerIP": own, "ports": [{"port": 5432}]}))
+    apply(gateway("main"))
+    assert address_of("main") == own
+    delete(("HTTPRoute", "private"))
+    only_shoal({"/public": 404}, own)
+    apply(route("private", rule("v1")))
+    only_shoal({"/": "v1"}, own)
+    delete(("AddressPool", "lan"))
+    status_is("Gateway", "main", "Programmed=False:AddressNotUsable")
+    only_shoal({"/": 404})
 
 
 # ---- Hosts
@@ -389,11 +439,6 @@ def mirrors_and_timeouts():
 
 
 # ---- Tenants. Traefik has no such rules.
-
-
-def only_shoal(wanted):
-    for request, outcome in wanted.items():
-        rig.expect(request, lambda: (seen := rig.send(rig.SHOAL_ADDRESS, request)).get("backend", seen["status"]), outcome)
 
 
 @case

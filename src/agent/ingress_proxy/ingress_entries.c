@@ -88,6 +88,7 @@ static void put_options(const struct model_route_options *options, struct buf *v
     char backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
     ingress_put_string(value, options->owner);
     ingress_put_string(value, options->label);
+    ingress_put_u32(value, options->ip);
     ingress_put_u8(value, options->serves_http);
     ingress_put_u8(value, options->serves_https);
     ingress_put_string(value, options->conditions.method);
@@ -115,8 +116,11 @@ static void put_route(const struct services *services, const struct model_ingres
     const struct model_route_options *options = route->options;
     const char *owner = services_host_owner(services, route->host);
     char backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
-    if (owner == NULL ||
-        strcmp(owner, options != NULL ? options->owner : ingress->namespace_name) != 0)
+    /* The default route of a Gateway's own address claims no host. */
+    const bool is_of_address = options != NULL && route->host[0] == '\0' && route->path[0] == '\0';
+    if (!is_of_address &&
+        (owner == NULL ||
+         strcmp(owner, options != NULL ? options->owner : ingress->namespace_name) != 0))
         return;
     ingress_put_string(value, route->host);
     put_path(route->path, value);

@@ -284,7 +284,7 @@ static bool outlives_agent(void *context, uint32_t ip)
     if (agent->has_left || agent->displaced || core_is_banned(agent->core, agent->identity.id))
         return false;
     return address != NULL &&
-           (address->service != NULL || (address->ingress && agent->serves_http));
+           (address->service != NULL || (floating_is_for_proxy(address) && agent->serves_http));
 }
 
 void floating_close(struct agent *agent)

@@ -317,7 +317,7 @@ static bool visit(void *context, const struct service *service)
     return true;
 }
 
-/* ---- The floating addresses of the Ingresses and the API */
+/* ---- The floating addresses of the Ingresses, Gateways and the API */
 
 /* Forwards a TCP port of a floating address to the same port of `to`. Returns `hash` with the
  * frontend mixed in. */
@@ -353,7 +353,7 @@ static uint64_t put_node_frontends(struct service_feed *feed, const struct servi
             hash = put_node_port(feed, addresses[i].ip, agent->options->api_port,
                                  &agent->local_address, owner, hash);
         /* A Service that has taken an Ingress port has it on this address too. */
-        for (size_t j = 0; j < 2 && addresses[i].ingress; j++)
+        for (size_t j = 0; j < 2 && floating_is_for_proxy(&addresses[i]); j++)
             if (services_at_port(services, MODEL_PROTOCOL_TCP, ports[j]) == NULL)
                 hash = put_node_port(feed, addresses[i].ip, ports[j], &gateway, owner, hash);
     }

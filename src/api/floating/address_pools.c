@@ -21,7 +21,9 @@ static json_t *present_users(const struct floating_address *address)
     for (const struct service *at = address->service; at != NULL; at = at->next_sharing)
         buf_printf(&text, "%s %s/%s", at == address->service ? "Service" : ",", at->namespace_name,
                    at->name);
-    if (address->service != NULL)
+    if (address->gateway[0] != '\0')
+        buf_printf(&text, "Gateway %s", strchr(address->gateway, '/') + 1);
+    if (text.size_bytes > 0)
         return json_string(buf_text(&text));
     return json_string(!address->api ? "Ingresses" : address->ingress ? "Ingresses, API" : "API");
 }

@@ -17,6 +17,11 @@ const char *floating_why(struct api *api, const struct floating_address *address
 /* Serves /readyz/traffic, for load balancers and DNS servers outside the cluster. */
 void traffic_handle(struct api_request *request);
 
+/* ---- gateway_address.c */
+/* Like `floating_assign`, for a custom object. Does nothing unless it is a Gateway. */
+bool floating_assign_gateway(struct api_request *request, const struct resource_path *path,
+                             json_t *json);
+
 /* ---- service_address.c */
 /* Sets or removes the floating address of a Service document. `stored` is the stored Service, or
  * NULL. Sends an error response and returns false if the requested address is not available. */

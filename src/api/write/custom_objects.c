@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "custom/custom.h"
+#include "floating/floating.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -49,14 +50,13 @@ bool custom_live(struct api_request *request, const struct resource_path *path, 
 bool custom_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     const struct definition *definition = definition_of(path->kind);
-    (void)json;
     if (!find_current(request->write))
         return false;
     const bool is_allowed = request->write->converted != NULL || !definition->is_terminating;
     if (!is_allowed)
         respond_failure(request, 403, "Forbidden", NULL,
                         "create not allowed while custom resource definition is terminating");
-    return is_allowed;
+    return is_allowed && floating_assign_gateway(request, path, json);
 }
 
 int custom_load(struct api_request *request, const struct resource_path *path, json_t *json,

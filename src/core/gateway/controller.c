@@ -122,7 +122,7 @@ static void add_address(json_t *addresses, const char *ip)
                                     json_pack("{s:s, s:s}", "type", "IPAddress", "value", ip));
 }
 
-/* A Gateway has the addresses of an Ingress. If they have changed, all objects are checked. */
+/* Finds the addresses of the Ingresses. If they have changed, all objects are checked. */
 static void find_addresses(struct status_run *run)
 {
     struct gateways *gateways = run->gateways;

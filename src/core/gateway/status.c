@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 
 /* The maxItems of a route's parents in the specification. */
@@ -142,9 +143,9 @@ static struct model_gateway_problem put_listener(const struct gateway_status_inp
     const struct model_gateway_problem certificate = certificate_problem(input, index);
     const struct model_gateway_problem accepted =
         first_of(first_of(input->report->accepted, listener->accepted), listener->conflict);
-    const struct model_gateway_problem programmed =
-        first_of(with_reason(first_of(accepted, certificate), "Invalid"),
-                 listener->is_port_taken ? port_taken : none);
+    const struct model_gateway_problem programmed = first_of(
+        with_reason(first_of(first_of(accepted, certificate), input->report->address), "Invalid"),
+        listener->is_port_taken ? port_taken : none);
     json_t *status =
         json_pack("{s:s, s:o, s:I}", "name", spec->name, "supportedKinds", supported_kinds(spec),
                   "attachedRoutes", (json_int_t)listener->routes_count);
@@ -169,6 +170,7 @@ static void put_gateway(const struct gateway_status_input *input, json_t *status
     const struct conditions conditions = conditions_of(input, input->old, status);
     struct model_gateway_problem programmed = with_reason(invalid_listeners, "Invalid");
     json_t *listeners = json_array();
+    char text[MODEL_IPV4_TEXT_BYTES];
     size_t accepted_count = 0;
     for (size_t i = 0; i < report->spec.listeners_count; i++) {
         const struct model_gateway_problem problem = put_listener(input, i, listeners);
@@ -181,10 +183,17 @@ static void put_gateway(const struct gateway_status_input *input, json_t *status
         put_outcome(&conditions, "Accepted", report->accepted);
     else
         put_condition(&conditions, "Accepted", accepted_count > 0, invalid_listeners);
-    put_outcome(&conditions, "Programmed",
-                first_of(programmed, input->has_old_nodes ? old_nodes : none));
+    put_outcome(
+        &conditions, "Programmed",
+        first_of(first_of(report->accepted.reason == NULL ? report->address : none, programmed),
+                 input->has_old_nodes ? old_nodes : none));
     (void)json_object_set_new(status, "listeners", listeners);
-    if (report->accepted.reason == NULL && accepted_count > 0)
+    if (report->ip != 0)
+        (void)json_object_set_new(status, "addresses",
+                                  json_pack("[{s:s, s:s}]", "type", "IPAddress", "value",
+                                            model_ipv4_format(report->ip, text)));
+    else if (report->accepted.reason == NULL && report->address.reason == NULL &&
+             accepted_count > 0)
         (void)json_object_set(status, "addresses", input->addresses);
 }
 

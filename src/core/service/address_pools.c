@@ -1,6 +1,7 @@
-/* Caches the AddressPools, and grants floating addresses to Services. If two Services have stored
- * the same address, the older one gets it, and the newer one only if they can share it
+/* Caches the AddressPools, and grants floating addresses to Services and Gateways. If two have
+ * stored the same address, the older one gets it, and the newer one only if they can share it
  * (docs/adr/0241). */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -191,6 +192,11 @@ static struct floating_address *find_or_add(struct services *services, uint32_t 
     return &services->floating[i];
 }
 
+bool floating_is_for_proxy(const struct floating_address *address)
+{
+    return address->ingress || address->gateway[0] != '\0';
+}
+
 static bool has_port(const struct model_service *spec, enum model_protocol protocol, uint16_t port)
 {
     for (size_t i = 0; i < spec->ports_count; i++)
@@ -234,6 +240,8 @@ const char *floating_sharing_obstacle(const struct floating_address *address,
                                       const struct model_service *spec)
 {
     size_t count = 0;
+    if (address->gateway[0] != '\0')
+        return "is used by a Gateway";
     for (const struct service *other = address->service; other != NULL;
          other = other->next_sharing) {
         if (strcmp(other->name, spec->name) == 0 &&
@@ -284,6 +292,30 @@ static void grant(struct services *services, struct entry *entry)
     services_touch(services, entry);
 }
 
+/* Gives each address to the oldest Gateway that has stored it, unless a Service is older still.
+ * `entries` are sorted by age. A Gateway keeps its address while it is not served. */
+static void grant_to_gateways(struct services *services, struct entry *const *entries, size_t count)
+{
+    const struct ingress_table *table = &services->ingresses;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *record = table->records[i];
+        const uint32_t ip = ingress_record_ip(record);
+        if (ip == 0 || !services_pools_permit(services, record->namespace_name, ip))
+            continue;
+        const struct floating_address *used = services_floating_at(services, ip);
+        bool is_taken = used != NULL && ingress_table_find(table, used->gateway)->created_wall_ms <=
+                                            record->created_wall_ms;
+        for (size_t j = 0;
+             j < count && !is_taken && entries[j]->created_wall_ms <= record->created_wall_ms; j++)
+            is_taken = entries[j]->spec.floating_ip == ip &&
+                       services_pools_permit(services, entries[j]->namespace_name, ip);
+        if (!is_taken)
+            (void)snprintf(find_or_add(services, ip)->gateway, MODEL_KEY_TEXT_BYTES_MAX, "%s",
+                           record->key);
+    }
+    services->references_stale |= table->gateway_records_count > 0;
+}
+
 void services_settle_floating(struct services *services)
 {
     MEM_AUTO struct entry **entries = MEM_NEW_ARRAY(struct entry *, services->entries_count + 1);
@@ -300,6 +332,7 @@ void services_settle_floating(struct services *services)
         if (services->entries[i]->spec.floating_ip != 0)
             entries[count++] = services->entries[i];
     qsort(entries, count, sizeof(entries[0]), compare_age);
+    grant_to_gateways(services, entries, count);
     for (size_t i = 0; i < count; i++)
         grant(services, entries[i]);
 }

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "model/decode/address_pool.h"
 #include "services_internal.h"
 #include "store/objects.h"
 
@@ -182,7 +183,29 @@ bool gateways_listener_is_open(const struct ingress_record *gateway, size_t inde
 {
     const struct gateway_listener_report *listener = &gateway->gateway->report.listeners[index];
     return gateway->is_admitted && listener->accepted.reason == NULL &&
-           listener->conflict.reason == NULL;
+           listener->conflict.reason == NULL && gateway->gateway->report.address.reason == NULL;
+}
+
+/* A Gateway that wants its own address may be private, so it never falls back to the shared ones.
+ */
+static void find_address(const struct services *services, struct ingress_record *record)
+{
+    struct gateway_report *report = &record->gateway->report;
+    const struct model_gateway_address *wanted = &report->spec.address;
+    const struct floating_address *used = services_floating_at(
+        services, wanted->requested_ip != 0 ? wanted->requested_ip : wanted->assigned_ip);
+    const bool is_shared =
+        !wanted->is_wanted || (wanted->requested_ip != 0 && used != NULL && used->ingress);
+    report->ip = used != NULL && strcmp(used->gateway, record->key) == 0 ? used->ip : 0;
+    report->address = resolved;
+    if (report->ip == 0 && !is_shared)
+        report->address = (struct model_gateway_problem){
+            wanted->assigned_ip != 0 ? "AddressNotUsable" : "AddressNotAssigned",
+            "the Gateway has no floating address that an AddressPool permits and nothing older "
+            "uses; "
+            "check the pools, then set the annotation " MODEL_ANNOTATION_FLOATING_ADDRESS
+            " to auto",
+            NULL};
 }
 
 static void find_conflicts(const struct services *services, struct ingress_record *record)
@@ -271,7 +294,8 @@ static uint64_t resolve_route(const struct services *services, struct ingress_re
         const struct attachment *attachment = &route->attachments[i];
         hash = hash64_pair(hash_text(hash, attachment->gateway->key),
                            attachment->is_served ? attachment->gateway->version_hlc : 0);
-        hash = hash64_pair(hash, attachment->listener);
+        hash = hash64_pair(hash64_pair(hash, attachment->listener),
+                           attachment->gateway->gateway->report.ip);
     }
     for (size_t i = 0; i < report->spec.parents_count; i++) {
         if (route->is_too_large)
@@ -310,6 +334,7 @@ static uint64_t resolve_gateway(const struct services *services, const struct st
     }
     for (const struct attachment *at = gateway->served; at != NULL; at = at->next)
         hash = hash64_pair(hash_text(hash_text(hash, at->host), at->owner), at->listener);
+    hash = hash64_pair(hash_text(hash, report->address.reason), report->ip);
     return hash_outcome(hash, report->accepted);
 }
 
@@ -337,8 +362,10 @@ void gateways_resolve(struct services *services, const struct store *store)
                            services_at_port(services, MODEL_PROTOCOL_TCP, table->ports[i]) != NULL;
     index_grants(table);
     for (size_t i = 0; i < table->records_count; i++)
-        if (is_own_gateway(table->records[i]->gateway))
+        if (is_own_gateway(table->records[i]->gateway)) {
+            find_address(services, table->records[i]);
             find_conflicts(services, table->records[i]);
+        }
     for (size_t i = 0; i < table->records_count; i++) {
         struct ingress_record *record = table->records[i];
         const struct gateway_record *state = record->gateway;

@@ -131,15 +131,18 @@ static struct action *compile_rule(struct compiler *compiler, size_t index, size
     return actions;
 }
 
-/* Returns false if the attachment is not served, or an earlier one has the same host. Otherwise
- * sets the protocols of all listeners that serve that host. */
+/* Returns false if the attachment is not served, or an earlier one has the same host and address.
+ * Otherwise sets the protocols of all listeners that serve that host there. */
 static bool merge_listeners(const struct gateway_record *route, size_t index,
                             struct model_route_options *ret_options)
 {
-    *ret_options = (struct model_route_options){.owner = route->attachments[index].owner};
+    *ret_options =
+        (struct model_route_options){.owner = route->attachments[index].owner,
+                                     .ip = route->attachments[index].gateway->gateway->report.ip};
     for (size_t i = 0; i < route->attachments_count && route->attachments[index].is_served; i++) {
         const struct attachment *other = &route->attachments[i];
-        if (!other->is_served || strcmp(other->host, route->attachments[index].host) != 0)
+        if (!other->is_served || other->gateway->gateway->report.ip != ret_options->ip ||
+            strcmp(other->host, route->attachments[index].host) != 0)
             continue;
         if (i < index)
             return false;
@@ -172,6 +175,7 @@ static void compile_route(struct compiler *compiler)
                 action.route.exact = match->exact;
                 action.options.conditions = match->conditions;
                 action.options.owner = hosts[j].owner;
+                action.options.ip = hosts[j].ip;
                 action.options.serves_http = hosts[j].serves_http;
                 action.options.serves_https = hosts[j].serves_https;
                 add_compiled_route(compiler, &action);
@@ -182,16 +186,18 @@ static void compile_route(struct compiler *compiler)
 /* ---- Gateways */
 
 /* A listener with a host name gets a default route, so that no other namespace's wildcard or
- * default backend receives the requests that none of its routes matches. */
-static void add_listener_route(struct compiler *compiler,
-                               const struct model_gateway_listener *listener)
+ * default backend receives the requests that none of its routes matches. So does a Gateway's
+ * own address, which tells the proxy that the address is not shared. */
+static void add_default_route(struct compiler *compiler, const char *host, bool serves_http,
+                              bool serves_https)
 {
     struct action action = action_of_status(compiler, 404);
-    action.route.host = listener->hostname;
+    action.route.host = host;
     action.route.path = "";
     action.options.owner = compiler->record->namespace_name;
-    action.options.serves_http = !listener->is_https;
-    action.options.serves_https = listener->is_https;
+    action.options.ip = compiler->record->gateway->report.ip;
+    action.options.serves_http = serves_http;
+    action.options.serves_https = serves_https;
     add_compiled_route(compiler, &action);
 }
 
@@ -230,11 +236,14 @@ static void compile_gateway(struct compiler *compiler)
     compiler->ingress->certificates =
         arena_alloc(compiler->arena, spec->listeners_count + served_count / SHARED_HOSTS_MAX,
                     sizeof(struct model_ingress_certificate));
+    if (gateway->report.ip != 0)
+        add_default_route(compiler, "", true, true);
     for (size_t i = 0; i < spec->listeners_count; i++) {
         if (!gateways_listener_is_open(compiler->record, i))
             continue;
         if (spec->listeners[i].hostname[0] != '\0')
-            add_listener_route(compiler, &spec->listeners[i]);
+            add_default_route(compiler, spec->listeners[i].hostname, !spec->listeners[i].is_https,
+                              spec->listeners[i].is_https);
         if (gateways_may_use_secret(compiler->services, spec, &spec->listeners[i]))
             add_listener_certificate(compiler, i);
     }

@@ -2,12 +2,14 @@
  * them. */
 #include <string.h>
 
+#include "base/hash.h"
 #include "services_internal.h"
 
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps)
 {
     struct ingress_table *table = &services->ingresses;
     wall_ms_t oldest_wall_ms = 0;
+    uint64_t addresses_hash = 0;
     if (!ingress_table_refresh(table, store, &steps))
         return 0;
     memcpy(table->ports, services->ingress_ports, sizeof(table->ports));
@@ -18,8 +20,14 @@ size_t services_read_ingresses(struct services *services, const struct store *st
         const struct ingress_record *record = table->records[i];
         if (record->is_served && (oldest_wall_ms == 0 || record->created_wall_ms < oldest_wall_ms))
             oldest_wall_ms = record->created_wall_ms;
+        if (ingress_record_ip(record) != 0)
+            addresses_hash =
+                hash64_pair(hash64(record->key, strlen(record->key), addresses_hash),
+                            hash64_pair(record->created_wall_ms, ingress_record_ip(record)));
     }
-    services->addresses_stale |= oldest_wall_ms != services->ingress_wall_ms;
+    services->addresses_stale |=
+        oldest_wall_ms != services->ingress_wall_ms || addresses_hash != table->addresses_hash;
+    table->addresses_hash = addresses_hash;
     services->ingress_wall_ms = oldest_wall_ms;
     services->ingresses_stale = false;
     return steps;

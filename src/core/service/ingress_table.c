@@ -86,8 +86,9 @@ static void read_gateway_object(struct ingress_record *record, enum model_gatewa
         arena_alloc(&record->arena, spec->parents_count + 1, sizeof(report->parents[0]));
     for (size_t i = 0; i < spec->rules_count; i++)
         measure_rule(&spec->rules[i], record->gateway);
-    record->usage = (struct ingress_usage){spec->listeners_count, 0,
-                                           body.size_bytes + spec->listeners_count * OPTIONS_BYTES};
+    const size_t routes_count = spec->listeners_count + spec->address.is_wanted;
+    record->usage =
+        (struct ingress_usage){routes_count, 0, body.size_bytes + routes_count * OPTIONS_BYTES};
     for (size_t i = 0; i < spec->listeners_count; i++)
         record->usage.certificates_count += spec->listeners[i].is_https;
 }
@@ -134,6 +135,11 @@ void ingress_record_free(struct ingress_record *record)
     }
     arena_fini(&record->arena);
     mem_free(record);
+}
+
+uint32_t ingress_record_ip(const struct ingress_record *record)
+{
+    return record->gateway != NULL ? record->gateway->report.spec.address.assigned_ip : 0;
 }
 
 void ingress_table_fini(struct ingress_table *table)

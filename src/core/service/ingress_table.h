@@ -52,6 +52,7 @@ struct ingress_table {
     uint16_t ports[2]; /* For HTTP and HTTPS on this node; 0 for none. */
     /* The highest usage of any namespace, counting Ingresses that were not admitted. */
     struct ingress_usage largest;
+    uint64_t addresses_hash; /* Of the Gateways that have stored a floating address. */
     uint64_t revision;
 };
 
@@ -59,6 +60,8 @@ struct ingress_table {
 void ingress_table_fini(struct ingress_table *table);
 struct ingress_record *ingress_record_new(const struct store_object *object);
 void ingress_record_free(struct ingress_record *record);
+/* Returns the floating address that a Gateway has stored; 0 for none or for another object. */
+uint32_t ingress_record_ip(const struct ingress_record *record);
 /* Decodes changed objects and subtracts the work from the budget `*steps`. Returns true once all
  * are decoded. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);

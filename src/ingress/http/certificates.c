@@ -113,11 +113,12 @@ bool certificates_cover(const struct certificates *certificates, const char *own
 /* Returns the certificate for an SNI name. If none matches, returns the oldest one of the host's
  * owner, or the oldest overall if there is no owner. Clients that connect by IP address often skip
  * verification. */
-static const struct certificate *choose(const struct certificates *certificates, const char *name)
+static const struct certificate *choose(const struct certificates *certificates, uint32_t ip,
+                                        const char *name)
 {
     const struct bytes host = {(const uint8_t *)name, strlen(name)};
     const char *owner =
-        host.size_bytes > 0 ? certificates->owner_of(certificates->owner_context, host) : NULL;
+        host.size_bytes > 0 ? certificates->owner_of(certificates->owner_context, ip, host) : NULL;
     const struct certificate *certificate = match(certificates, owner, host, true);
     if (certificate != NULL)
         return certificate;
@@ -127,7 +128,8 @@ static const struct certificate *choose(const struct certificates *certificates,
 static int on_name(SSL *ssl, int *alert, void *context)
 {
     const char *host = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-    const struct certificate *certificate = choose(context, host != NULL ? host : "");
+    const struct certificate *certificate =
+        choose(context, (uint32_t)(uintptr_t)SSL_get_app_data(ssl), host != NULL ? host : "");
     if (certificate != NULL) {
         (void)SSL_set_SSL_CTX(ssl, certificate->context);
         return SSL_TLSEXT_ERR_OK;
@@ -282,7 +284,10 @@ void certificates_reindex(struct certificates *certificates)
         qsort(certificates->names, certificates->names_count, sizeof(struct name), compare_names);
 }
 
-SSL *certificates_session(struct certificates *certificates)
+SSL *certificates_session(struct certificates *certificates, struct stream *stream)
 {
-    return SSL_new(certificates->context);
+    SSL *ssl = SSL_new(certificates->context);
+    if (ssl != NULL)
+        (void)SSL_set_app_data(ssl, (void *)(uintptr_t)stream_destination(stream));
+    return ssl;
 }

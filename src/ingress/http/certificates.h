@@ -7,9 +7,9 @@
 
 struct certificates;
 
-/* Returns the owner of a host, or NULL if it has none. Only the owner's certificates may serve
- * it. */
-typedef const char *certificates_owner_fn(void *context, struct bytes host);
+/* Returns the owner of a host at the address `ip`, or NULL if it has none. Only the owner's
+ * certificates may serve it. */
+typedef const char *certificates_owner_fn(void *context, uint32_t ip, struct bytes host);
 
 struct certificates *certificates_new(certificates_owner_fn *owner_of, void *context);
 /* Applies an INGRESS_CERTIFICATE entry. If its certificate is unusable, the previous one stays.
@@ -21,7 +21,7 @@ void certificates_reindex(struct certificates *certificates);
  * `hostless`, a certificate that names no hosts also matches. O(log n). */
 bool certificates_cover(const struct certificates *certificates, const char *owner,
                         struct bytes host, bool hostless);
-/* Returns a server session for stream_accept. */
-SSL *certificates_session(struct certificates *certificates);
+/* Returns a server session for the accepted stream. */
+SSL *certificates_session(struct certificates *certificates, struct stream *stream);
 
 #endif

@@ -253,14 +253,15 @@ static void route_request(struct downstream *client, const struct http1_head *he
     buf_auto_t normal = BUF_INIT;
     struct route_request request = {.head = head, .secure = client->secure};
     struct bytes target = routes_normalize(head->target, &normal);
-    const struct route *route =
-        routes_find(http->routes, http->found_count, head->host, target, &request);
+    size_t count = http->found_count;
+    const struct route *routes =
+        routes_at(http->routes, &count, stream_destination(client->connection));
+    const struct route *route = routes_find(routes, count, head->host, target, &request);
     const char *challenge = challenges_find(http, head);
     bool is_evasive = route != NULL && http->has_access_rules &&
-                      routes_is_evasive(http->routes, http->found_count, head->host, target, route);
+                      routes_is_evasive(routes, count, head->host, target, route);
     if (route != NULL)
-        route = routes_draw(http->routes, http->found_count, route,
-                            hash64_pair(http->ids_count, ~http->seed));
+        route = routes_draw(routes, count, route, hash64_pair(http->ids_count, ~http->seed));
     note_request(client, head, from, route, target);
     buf_auto_t input = client->input; /* Keep the old buffer, because `head` points into it. */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
@@ -447,7 +448,7 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
     if (forwarding_expects_header(http, address))
         client->state = CLIENT_PROXY_HEADER;
     else if (secure)
-        stream_restart(stream, certificates_session(http->certificates), (struct bytes){0});
+        stream_restart(stream, certificates_session(http->certificates, stream), (struct bytes){0});
 }
 
 static bool is_late(const struct downstream *client, uint64_t time_ms)

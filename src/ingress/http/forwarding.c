@@ -32,7 +32,8 @@ void forwarding_take_header(struct downstream *client)
         downstream_free(client);
     if (verdict != HTTP1_COMPLETE)
         return;
-    SSL *ssl = client->secure ? certificates_session(client->http->certificates) : NULL;
+    SSL *ssl =
+        client->secure ? certificates_session(client->http->certificates, client->stream) : NULL;
     if (header.has_addresses) {
         (void)snprintf(client->address, sizeof(client->address), "%.45s",
                        address_format_ip(header.source.ip, text));

@@ -110,10 +110,12 @@ static void open_listener(struct http *http, struct listener *listener, int fd)
     ASSERT(uv_tcp_open(&listener->tcp, fd) == 0);
 }
 
-static const char *owner_of(void *context, struct bytes host)
+static const char *owner_of(void *context, uint32_t ip, struct bytes host)
 {
     const struct http *http = context;
-    return routes_owner(http->routes, http->found_count, host);
+    size_t count = http->found_count;
+    const struct route *routes = routes_at(http->routes, &count, ip);
+    return routes_owner(routes, count, host);
 }
 
 struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max, uint64_t seed)

@@ -123,5 +123,8 @@ void stream_abort(struct stream *stream);
 
 /* Formats the peer's address, such as "192.0.2.1" or "2001:db8::1". */
 void stream_peer(const struct stream *stream, char text[static 46]);
+/* Returns the IPv4 address that the peer connected to, before the kernel translated it. Returns 0
+ * if that is unknown, or if `stream` is NULL. */
+uint32_t stream_destination(struct stream *stream);
 
 #endif

@@ -27,7 +27,8 @@ struct stream {
     struct buf corked; /* Output that waits for `stream_uncork`. */
     size_t unsent_bytes, writes_count, read_bytes_max;
     /* Only for accepted streams: */
-    bool accepted;
+    bool accepted, has_destination;
+    uint32_t destination_ip;
     LIST_ENTRY(stream) entry;
     uint64_t progress_ms, address_hash;
     struct budget_usage *usage;

@@ -6,6 +6,8 @@
 
 #include <sys/ioctl.h>
 
+#include <linux/netfilter_ipv4.h>
+
 #include "stream_internal.h"
 
 /* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
@@ -65,6 +67,20 @@ bool stream_probe(struct stream *stream)
     stream->is_probed = true;
     (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size_bytes);
     return info.tcpi_probes < PROBES_MAX && info.tcpi_retransmits < RETRANSMISSIONS_MAX;
+}
+
+uint32_t stream_destination(struct stream *stream)
+{
+    struct sockaddr_in address = {.sin_port = 0};
+    socklen_t size_bytes = sizeof(address);
+    int fd;
+    if (stream == NULL)
+        return 0;
+    if (!stream->has_destination && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0 &&
+        getsockopt(fd, IPPROTO_IP, SO_ORIGINAL_DST, &address, &size_bytes) == 0)
+        stream->destination_ip = ntohl(address.sin_addr.s_addr);
+    stream->has_destination = true;
+    return stream->destination_ip;
 }
 
 void stream_peer_ip(const struct stream *stream, uint8_t ret_ip[static 16])

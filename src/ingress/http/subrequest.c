@@ -42,8 +42,9 @@ static struct target *find_server(struct downstream *client, const struct route 
         buf_append_text(path, auth->path);
         return target_new_unlisted(http, auth->backend, client->target->timeout_ms);
     }
-    const struct route *found =
-        forward_auth_find_route(http->routes, http->found_count, route, host);
+    size_t count = http->found_count;
+    const struct route *routes = routes_at(http->routes, &count, route->ip);
+    const struct route *found = forward_auth_find_route(routes, count, route, host);
     struct target *target = found != NULL ? found->target : NULL;
     if (target != NULL && target->replacement != NULL)
         routes_rewrite(found, target->replacement, target->replaces_all,

@@ -197,6 +197,7 @@ static void take_options(struct http *http, struct route *route, struct ingress_
 {
     struct target *target = route->target;
     route->spans_labels = true;
+    route->ip = (uint32_t)ingress_take_number(reader, 4);
     route->conditions.excludes_http = ingress_take_number(reader, 1) == 0;
     route->conditions.excludes_https = ingress_take_number(reader, 1) == 0;
     route->conditions.method = ingress_take_string(reader);

@@ -22,11 +22,11 @@ static bool is_default(const struct route *route)
     return route->path[0] == '\0';
 }
 
-/* Orders by host, then longer paths first, then exact before prefix, with defaults last, and then
- * by conditions. */
+/* Orders by address and host, then longer paths first, then exact before prefix, with defaults
+ * last, and then by conditions. */
 static int compare_places(const struct route *a, const struct route *b)
 {
-    int order = strcmp(a->host, b->host);
+    int order = a->ip != b->ip ? compare_u64(a->ip, b->ip) : strcmp(a->host, b->host);
     if (order != 0)
         return order;
     size_t a_bytes = a->exact ? strlen(a->path) : named_bytes(a->path);
@@ -72,6 +72,17 @@ size_t routes_sort(struct route *routes, size_t count)
             routes[route].canary = &routes[i];
     }
     return found_count;
+}
+
+const struct route *routes_at(const struct route *routes, size_t *count, uint32_t ip)
+{
+    size_t first, end;
+    BISECT(first, *count, routes[first].ip < ip);
+    if (first == *count || routes[first].ip != ip)
+        first = ip = 0;
+    BISECT(end, *count, routes[end].ip <= ip);
+    *count = end - first;
+    return first > 0 ? routes + first : routes;
 }
 
 static bool path_fits(const struct route *route, struct bytes path)

@@ -8,6 +8,8 @@
 #include "encoding/json/json.h"
 #include "gateway_rules.h"
 #include "kinds/common.h"
+#include "model/decode/address_pool.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/validation/name.h"
 #include "validation/formats.h"
@@ -190,6 +192,20 @@ static void decode_listener(struct model_decoder *decoder, const json_t *item,
             protocol};
 }
 
+struct model_gateway_address model_gateway_address(const json_t *gateway)
+{
+    const json_t *list = field_at(gateway, "spec.addresses"), *item = json_array_get(list, 0);
+    const char *type = field_text(item, "type"), *value = field_text(item, "value");
+    const char *annotation = model_service_floating_annotation(gateway);
+    const uint32_t ip = model_ipv4_parse(value);
+    return (struct model_gateway_address){
+        .is_supported = json_array_size(list) <= 1 && (ip != 0 || value[0] == '\0') &&
+                        (type[0] == '\0' || strcmp(type, "IPAddress") == 0),
+        .is_wanted = item != NULL || annotation[0] != '\0',
+        .requested_ip = ip,
+        .assigned_ip = model_ipv4_parse(annotation)};
+}
+
 static void decode_gateway(struct model_decoder *decoder, const json_t *spec,
                            struct model_gateway_object *gateway)
 {
@@ -206,10 +222,10 @@ static void decode_gateway(struct model_decoder *decoder, const json_t *spec,
         gateway->problem = (struct model_gateway_problem){
             "InvalidParameters", "Shoal has no parameters; remove this field",
             "spec.infrastructure.parametersRef"};
-    else if (json_array_size(model_decode_list(decoder, spec, "addresses")) > 0)
+    else if (model_decode_list(decoder, spec, "addresses") != NULL &&
+             !gateway->address.is_supported)
         gateway->problem = (struct model_gateway_problem){
-            "UnsupportedAddress",
-            "all Gateways have the addresses of the Ingresses; remove this field",
+            "UnsupportedAddress", "a Gateway can have one IPv4 address, of the type IPAddress",
             "spec.addresses"};
     else if (json_object_size(model_decode_object(decoder, spec, "tls")) > 0)
         gateway->problem = (struct model_gateway_problem){
@@ -276,6 +292,11 @@ void model_gateway_decode(enum model_gateway_kind kind, const char *namespace_na
         .class_name = ""};
     if (!json_is_object(spec))
         model_decode_fail(&decoder, "spec");
+    if (kind == MODEL_GATEWAY) {
+        json_auto_t *root = json_pack("{s:O*, s:o*}", "spec", spec, "metadata",
+                                      slice_parse(slice_member(canonical, "metadata")));
+        object->address = model_gateway_address(root);
+    }
     decoders[kind](&decoder, spec, object);
     if (decoder.invalid_field[0] != '\0') {
         object->problem = (struct model_gateway_problem){

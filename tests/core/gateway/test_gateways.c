@@ -118,6 +118,8 @@ static void describe_route(const struct model_ingress_route *route)
     else
         buf_printf(&text, "=> %s/%s%s", options->service_namespace, route->service,
                    options->backend_h2 ? " h2" : "");
+    if (options->ip != 0)
+        buf_printf(&text, " @%u", options->ip & 0xff);
     if (options->weight != options->weight_total)
         buf_printf(&text, " %u/%u", options->weight, options->weight_total);
     if (options->limit_ms != 0 || options->mirror.share != 0)
@@ -569,6 +571,61 @@ START_TEST(a_namespace_exhausts_only_its_own_budget)
 }
 END_TEST
 
+/* ---- Addresses */
+
+static void put_gateway_at(const char *name, const char *ip)
+{
+    buf_auto_t body = BUF_INIT;
+    buf_printf(
+        &body,
+        "{\"metadata\":{\"annotations\":{\"shoal.dev/floating-address\":\"%s\"}},\"spec\":{"
+        "\"gatewayClassName\":\"shoal\",\"listeners\":[{\"port\":80,\"protocol\":\"HTTP\"}]}}",
+        ip);
+    store(key_of(name), buf_text(&body));
+}
+
+#define POOL                                                                                       \
+    "{apiVersion: shoal.dev/v1, kind: AddressPool, metadata: {name: p}, spec: {addresses: "        \
+    "[192.0.2.1-192.0.2.3]}}"
+#define BALANCER(name, ip)                                                                         \
+    "{apiVersion: v1, kind: Service, metadata: {name: " name                                       \
+    ", annotations: {shoal.dev/floating-address: " ip                                              \
+    "}}, spec: {type: LoadBalancer, ports: [{port: 81}]}}"
+
+START_TEST(a_gateway_serves_only_at_its_own_address)
+{
+    apply(POOL);
+    put_gateway_at("Gateway infra/h", "192.0.2.1");
+    put("HTTPRoute infra/r", "{parentRefs: [{name: g}, {name: h}], rules: [{}]}");
+    ck_assert_str_eq(routes("HTTPRoute infra/r"), "http infra:/ => 500;http infra:/ => 500 @1;");
+    ck_assert_str_eq(routes("Gateway infra/h"), "http https infra: => 404 @1;");
+    put("HTTPRoute infra/r", "{parentRefs: [{name: h}], rules: [{}]}");
+    store("addresspools.shoal.dev//p", "");
+    ck_assert_str_eq(routes("HTTPRoute infra/r"), "");
+    ck_assert_str_eq(problems("Gateway infra/h"),
+                     "Programmed=False:AddressNotUsable [Programmed=False:Invalid 0]");
+    apply(POOL);
+    ck_assert_str_eq(problems("Gateway infra/h"), "[1]");
+}
+END_TEST
+
+START_TEST(the_oldest_gateway_or_service_gets_an_address)
+{
+    apply(POOL);
+    apply(BALANCER("old", "192.0.2.1"));
+    put_gateway_at("Gateway red/a", "192.0.2.1");
+    put_gateway_at("Gateway red/c", "192.0.2.2");
+    put_gateway_at("Gateway red/b", "192.0.2.2");
+    apply(BALANCER("new", "192.0.2.2"));
+    ck_assert_str_eq(routes("Gateway red/a"), "");
+    ck_assert_str_eq(routes("Gateway red/b"), "");
+    ck_assert_str_eq(routes("Gateway red/c"), "http https red: => 404 @2;");
+    const struct services *services = core_services(c.peers[0].core);
+    ck_assert_uint_eq(services_find(services, "default", "old")->floating_ip & 0xff, 1);
+    ck_assert_uint_ne(services_find(services, "default", "new")->floating_ip & 0xff, 2);
+}
+END_TEST
+
 /* ---- The status */
 
 START_TEST(a_gateway_reports_each_listener)
@@ -657,6 +714,8 @@ int main(void)
     tcase_add_test(tcase, a_wildcard_cannot_take_a_top_level_domain_from_a_catch_all);
     tcase_add_test(tcase, only_the_owner_of_a_wildcard_delegates_its_names);
     tcase_add_test(tcase, a_namespace_exhausts_only_its_own_budget);
+    tcase_add_test(tcase, a_gateway_serves_only_at_its_own_address);
+    tcase_add_test(tcase, the_oldest_gateway_or_service_gets_an_address);
     tcase_add_test(tcase, a_gateway_reports_each_listener);
     tcase_add_test(tcase, other_controllers_are_left_alone);
     tcase_set_timeout(nodes, 60);

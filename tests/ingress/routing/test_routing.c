@@ -157,6 +157,21 @@ START_TEST(a_guest_cannot_authenticate_the_clients_of_its_host)
 }
 END_TEST
 
+START_TEST(an_address_with_routes_has_no_others)
+{
+    struct route routes[] = {{"", "/", false, 9, NULL, "me", .ip = 9},
+                             {"a.io", "/", false, 0, NULL, "me", .ip = 0},
+                             {"a.io", "/", false, 5, NULL, "me", .ip = 5}};
+    const size_t sorted_count = routes_sort(routes, COUNT(routes));
+    for (uint32_t ip = 0; ip <= 10; ip++) {
+        size_t count = sorted_count;
+        const struct route *own = routes_at(routes, &count, ip);
+        ck_assert_uint_eq(count, 1);
+        ck_assert_uint_eq(own->order, ip == 5 || ip == 9 ? ip : 0);
+    }
+}
+END_TEST
+
 START_TEST(the_work_for_a_request_is_bounded)
 {
     static uint8_t target[16 << 10] = "/?a=b&";
@@ -348,6 +363,7 @@ int main(void)
                         COUNT(conditional));
     tcase_add_test(tcase, a_guest_gets_only_the_host_that_is_shared);
     tcase_add_test(tcase, a_guest_cannot_authenticate_the_clients_of_its_host);
+    tcase_add_test(tcase, an_address_with_routes_has_no_others);
     tcase_add_test(tcase, the_work_for_a_request_is_bounded);
     tcase_add_test(tcase, routes_share_requests_by_weight);
     tcase_add_loop_test(tcase, normalizes_paths, 0, COUNT(spellings));

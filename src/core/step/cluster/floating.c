@@ -173,7 +173,8 @@ bool floating_is_peer(const struct floating_nodes *nodes, const uint8_t mac[stat
 
 static bool can_serve(const struct holder *holder, const struct floating_address *address)
 {
-    if ((address->api && !holder->serves_api) || (address->ingress && !holder->serves_ingress))
+    if ((address->api && !holder->serves_api) ||
+        (floating_is_for_proxy(address) && !holder->serves_ingress))
         return false;
     for (size_t i = 0; i < holder->links_count; i++) {
         const struct number_range subnet =

@@ -40,12 +40,12 @@ enum ingress_frame_kind {
      * and open requests, and bytes unlimited. A list of ranges is an array of `struct cidr`. Then
      * for each route: strings host and path, u8 exact, u8 `enum ingress_redirect`, strings backend
      * and replacement ("" for none), u8 replaces the whole path (routing/routes.h), and u8 has
-     * options. The options are: strings owner and label, u8 serves HTTP, u8 serves HTTPS, the
-     * strings method, headers and parameters (routing/conditions.h), u32 weight and total, u8 pods
-     * use HTTP/2, u64 time limit in ms, u16 status of the proxy's own response, strings scheme and
-     * host and u16 port of a redirect, strings edits of the request and of the response
-     * (http1/forward.h), and the mirror's string backend, u8 HTTP/2 and u32 share of
-     * INGRESS_MIRROR_ALL. */
+     * options. The options are: strings owner and label, u32 address (routing/routes.h), u8 serves
+     * HTTP, u8 serves HTTPS, the strings method, headers and parameters (routing/conditions.h), u32
+     * weight and total, u8 pods use HTTP/2, u64 time limit in ms, u16 status of the proxy's own
+     * response, strings scheme and host and u16 port of a redirect, strings edits of the request
+     * and of the response (http1/forward.h), and the mirror's string backend, u8 HTTP/2 and u32
+     * share of INGRESS_MIRROR_ALL. */
     INGRESS_ROUTES,
     /* Key: any string. Value: u64 order, strings owner, chain and key (PEM), then two strings for
      * each host to serve: its name, and the owner that it must have. If two match a host, the lower

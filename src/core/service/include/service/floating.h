@@ -5,15 +5,20 @@
 #define SHOAL_SERVICE_FLOATING_H
 
 #include "base/ranges.h"
+#include "model/kind.h"
 #include "service/service.h"
 
-/* An address in use. It belongs either to Services of one namespace, or to the Ingresses, the API
- * or both. */
+/* An address in use. It belongs to Services of one namespace, to one Gateway, or to the Ingresses,
+ * the API or both. */
 struct floating_address {
     uint32_t ip;
     bool ingress, api;
-    const struct service *service; /* The oldest. NULL if `ingress` or `api` is set. */
+    const struct service *service;          /* The oldest. NULL unless it belongs to Services. */
+    char gateway[MODEL_KEY_TEXT_BYTES_MAX]; /* The Gateway's key, or "". */
 };
+
+/* Returns true if the ingress proxy serves the address. */
+bool floating_is_for_proxy(const struct floating_address *address);
 
 /* Maximum Services on one address. Each is compared with all the others. */
 #define FLOATING_SERVICES_MAX 64

@@ -27,6 +27,9 @@ struct gateway_report {
     struct gateway_listener_report *listeners; /* One for each in `spec`. */
     struct gateway_parent_report *parents;     /* Likewise. */
     struct model_gateway_problem references;   /* The first invalid one of a route. */
+    uint32_t ip;                               /* A Gateway's own floating address, or 0. */
+    struct model_gateway_problem
+        address; /* Why it lacks the one that it wants, and serves nothing. */
 };
 
 /* Returns NULL unless `key` is that of an object of the Gateway API. The report is valid as long as

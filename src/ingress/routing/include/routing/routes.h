@@ -30,6 +30,8 @@ struct route {
     bool spans_labels; /* A wildcard also matches several labels. */
     /* `owner` shares `host` with the route's namespace, but none of its narrower hosts. */
     bool is_guest;
+    /* The IPv4 address that clients must connect to, or 0 for all that no route has. */
+    uint32_t ip;
     struct route_conditions conditions;
     /* Consecutive routes that differ only in their target share the requests by weight. Only the
      * first has the total, which is otherwise 0. */
@@ -40,6 +42,9 @@ struct route {
 /* Sorts the routes for `routes_find`, and links each to its canary with the lowest order. Returns
  * the number of ordinary routes; the canaries follow them. */
 size_t routes_sort(struct route *routes, size_t count);
+/* Returns the routes for the clients that connect to `ip`, and sets `count` from the result of
+ * `routes_sort` to their number. The lookups below take these. O(log routes). */
+const struct route *routes_at(const struct route *routes, size_t *count, uint32_t ip);
 /* Normalizes a target, so that no alternative spelling of a path bypasses its route: "//a/./%62?c"
  * becomes "/a/b?c" (RFC 3986 6.2.2). Returns `target` itself or data in `space`. */
 struct bytes routes_normalize(struct bytes target, struct buf *space);
@@ -47,7 +52,7 @@ struct bytes routes_normalize(struct bytes target, struct buf *space);
 void routes_clean_host(struct bytes host, char ret_name[static ROUTE_HOST_BYTES_MAX]);
 /* Returns the owner of the most specific host that matches and has routes, or NULL. */
 const char *routes_owner(const struct route *routes, size_t count, struct bytes host);
-/* Returns the matching route, or NULL. `count` is the result of `routes_sort`. `host` may include a
+/* Returns the matching route, or NULL. `host` may include a
  * port, and `target` a query. Only routes of the host's owner match; an unmatched path never falls
  * through to another owner's wildcard. If `request` is NULL, no route with conditions matches. */
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,

@@ -4,6 +4,8 @@
 #ifndef SHOAL_MODEL_DECODE_GATEWAY_H
 #define SHOAL_MODEL_DECODE_GATEWAY_H
 
+#include <jansson.h>
+
 #include "model/decode/ingress.h"
 #include "model/kind.h"
 
@@ -100,6 +102,17 @@ struct model_gateway_rule {
     bool has_extension; /* A filter refers to an object of another implementation. */
 };
 
+/* What a Gateway says about an address of its own (docs/adr/0242). IPv4 in host byte order. */
+struct model_gateway_address {
+    bool
+        is_supported; /* `spec.addresses` is empty, or one IPv4 address, whose value is optional. */
+    bool is_wanted;   /* It has that item or the annotation of a floating address. */
+    uint32_t requested_ip; /* The item's value, or 0. */
+    uint32_t assigned_ip;  /* The annotation's value, or 0. */
+};
+/* `gateway` may be NULL. */
+struct model_gateway_address model_gateway_address(const json_t *gateway);
+
 struct model_gateway_object {
     enum model_gateway_kind kind;
     const char *namespace_name;
@@ -110,6 +123,7 @@ struct model_gateway_object {
     const char *class_name;
     const struct model_gateway_listener *listeners;
     size_t listeners_count;
+    struct model_gateway_address address;
 
     const struct model_gateway_ref *parents;
     size_t parents_count;

@@ -61,6 +61,7 @@ struct model_route_options {
     const char *owner; /* The namespace that must own the host. */
     const char *label; /* Distinguishes routes with the same host, path and Service. */
     bool serves_http, serves_https;
+    uint32_t ip; /* The address that clients must connect to; 0 for those of the Ingresses. */
     struct model_route_conditions conditions;
     /* Consecutive routes share their requests by weight. Only the first has the total. */
     uint32_t weight, weight_total;
