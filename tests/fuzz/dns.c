@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "dns/cache.h"
 #include "dns/resolve.h"
 #include "dns/update.h"
@@ -87,8 +88,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (code != DNS_CODE_OK) {
         dns_reply_error(&query, code, &reply);
         check_reply(&reply, DNS_DATAGRAM_BYTES);
-    } else if (dns_resolve(zone, &domains, &own_domain, &query, query.reply_bytes_max, &reply,
-                           &plan)) {
+    } else if (dns_resolve(zone, &domains, &own_domain, bytes_of_string("b"), &query,
+                           query.reply_bytes_max, &reply, &plan)) {
         check_reply(&reply, query.reply_bytes_max);
     } else {
         follow(&query, &plan, (struct bytes){data + 2 + query_bytes, size - 2 - query_bytes});

@@ -1,6 +1,7 @@
 /* Answers queries from the zone, and recognizes the attempts of a pod's search list. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "resolve_internal.h"
 
 /* Maximum length of a chain of ExternalName aliases. */
@@ -197,9 +198,11 @@ static bool find_dashed(const struct dns_zone *zone, const struct dns_domains *d
 }
 
 /* Finds the Service "my-db" for "my.db.NAMESPACE.svc...", if it has DNS_DOTTED_LABEL. Otherwise a
- * Service "example-com" would hide example.com. */
+ * Service "example-com" would hide example.com. Other namespaces get no name that is longer than
+ * HOSTNAME.SERVICE, or the namespace "local" could answer for "db.shop.svc.cluster.local". */
 static bool find_dotted(const struct dns_zone *zone, const struct dns_domains *domains,
-                        const struct dns_name *name, struct dns_name *ret_name)
+                        struct bytes own_namespace, const struct dns_name *name,
+                        struct dns_name *ret_name)
 {
     struct dns_name parent, label, marker;
     struct bytes records;
@@ -209,7 +212,8 @@ static bool find_dotted(const struct dns_zone *zone, const struct dns_domains *d
         return false;
     dns_name_parent(name, count - parent_count, &parent);
     const size_t length = (size_t)name->size_bytes - parent.size_bytes - 1;
-    if (length > DNS_LABEL_BYTES_MAX)
+    const bool is_own = bytes_equal(own_namespace, (struct bytes){parent.data + 1, parent.data[0]});
+    if (length > DNS_LABEL_BYTES_MAX || (count > parent_count + 2 && !is_own))
         return false;
     *ret_name = *name;
     ret_name->data[0] = (uint8_t)length;
@@ -315,8 +319,9 @@ static bool search_zone(const struct dns_zone *zone, const struct dns_domains *d
 }
 
 bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
-                 const struct dns_name *own_domain, const struct dns_query *query, size_t bytes_max,
-                 struct buf *out, struct dns_plan *ret_plan)
+                 const struct dns_name *own_domain, struct bytes own_namespace,
+                 const struct dns_query *query, size_t bytes_max, struct buf *out,
+                 struct dns_plan *ret_plan)
 {
     struct bytes records = {0};
     struct pod_record pod;
@@ -328,7 +333,7 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     if (!dns_name_is_below(&query->name, &domains->cluster))
         return false;
     if (find_dashed(zone, domains, &query->name, &name) ||
-        find_dotted(zone, domains, &query->name, &name))
+        find_dotted(zone, domains, own_namespace, &query->name, &name))
         return answer_locally(zone, domains, query, &name, bytes_max, out, ret_plan);
     struct dns_search *search = &ret_plan->search;
     ret_plan->kind = DNS_PLAN_SEARCH;

@@ -234,8 +234,11 @@ static void take_query(void *context, const struct dns_requester *requester, str
         send_reply(dns_server, requester);
         return;
     }
+    struct bytes own_namespace;
+    if (!find_client(dns_server, requester, DNS_TYPE_TXT, &own_namespace))
+        own_namespace = bytes_of_string("");
     if (dns_resolve(dns_server->zone, &dns_server->domains,
-                    own_domain_of(dns_server, requester, &domain), &query, bytes_max,
+                    own_domain_of(dns_server, requester, &domain), own_namespace, &query, bytes_max,
                     &dns_server->reply, &plan))
         send_reply(dns_server, requester);
     else

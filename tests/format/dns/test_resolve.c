@@ -83,6 +83,11 @@ static void setup(void)
     set("near.shop.svc.cluster.local", "CNAME api.back.svc.cluster.local");
     set("my-db.shop.svc.cluster.local", "A 10.1.0.7");
     set("_dotted.my-db.shop.svc.cluster.local", "PTR my-db.shop.svc.cluster.local");
+    set("a-b-c.shop.svc.cluster.local", "A 10.1.0.10");
+    set("_dotted.a-b-c.shop.svc.cluster.local", "PTR a-b-c.shop.svc.cluster.local");
+    set("x-y-svc-cluster.local.svc.cluster.local", "A 10.1.0.11");
+    set("_dotted.x-y-svc-cluster.local.svc.cluster.local",
+        "PTR x-y-svc-cluster.local.svc.cluster.local");
     set("example-org.shop.svc.cluster.local", "A 10.1.0.9");
     set("tasks.my-db.shop.svc.cluster.local", "A 10.1.0.8");
     set("broken.shop.svc.cluster.local", "CNAME none.back.svc.cluster.local");
@@ -166,7 +171,8 @@ static void ask(const char *name, enum dns_type type, bool edns, struct buf *tex
     ck_assert_int_eq(
         dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &response),
         DNS_CODE_OK);
-    if (dns_resolve(zone, &domains, &own_domain, &query, query.reply_bytes_max, &reply, &plan))
+    if (dns_resolve(zone, &domains, &own_domain, bytes_of_string("shop"), &query,
+                    query.reply_bytes_max, &reply, &plan))
         render(&reply, text);
     else
         render_plan(&plan, text);
@@ -206,6 +212,11 @@ static const struct {
      "0; my.db.shop.svc.cluster.local CNAME my-db.shop.svc.cluster.local; "
      "my-db.shop.svc.cluster.local A 10.1.0.7"},
     {"example.org.shop.svc.cluster.local", DNS_TYPE_TXT, "3; cluster.local SOA"},
+    /* Several dots do so only for the Service's own namespace. */
+    {"a.b.c.shop.svc.cluster.local", DNS_TYPE_A,
+     "0; a.b.c.shop.svc.cluster.local CNAME a-b-c.shop.svc.cluster.local; "
+     "a-b-c.shop.svc.cluster.local A 10.1.0.10"},
+    {"x.y.svc.cluster.local.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     /* ExternalName Services with external and in-cluster targets. */
     {"mail.shop.svc.cluster.local", DNS_TYPE_A, "alias smtp.example.com"},
     {"near.shop.svc.cluster.local", DNS_TYPE_A,
@@ -354,7 +365,8 @@ static void begin_plan(const char *name, struct dns_query *ret_query, struct dns
     bool is_query;
     make_query(name, DNS_TYPE_A, false, &packet);
     (void)dns_query_read(bytes_of_buf(&packet), ret_query, &is_query);
-    ck_assert(!dns_resolve(zone, &domains, &own_domain, ret_query, 512, &reply, ret_plan));
+    ck_assert(!dns_resolve(zone, &domains, &own_domain, bytes_of_string("shop"), ret_query, 512,
+                           &reply, ret_plan));
     buf_fini(&packet);
 }
 

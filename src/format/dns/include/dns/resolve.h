@@ -62,10 +62,11 @@ struct dns_plan {
 /* Appends the reply to `out` and returns true, or returns false if the caller must follow
  * `ret_plan`. `own_domain` is the first domain of the client's search list, such as
  * "shop.svc.cluster.local". It is NULL if the client has additional search domains, which a reply
- * to its first attempt would skip. */
+ * to its first attempt would skip. `own_namespace` is empty if it is unknown. */
 bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
-                 const struct dns_name *own_domain, const struct dns_query *query, size_t bytes_max,
-                 struct buf *out, struct dns_plan *ret_plan);
+                 const struct dns_name *own_domain, struct bytes own_namespace,
+                 const struct dns_query *query, size_t bytes_max, struct buf *out,
+                 struct dns_plan *ret_plan);
 /* Continues with the upstream answer to the plan's query, which is empty if none arrived. Returns
  * true if it appended the reply, or false if the plan has another query. */
 bool dns_resume(const struct dns_domains *domains, const struct dns_query *query,
