@@ -6,6 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/quantity.h"
+#include "schema/tables.h"
 
 static const char *const lists_with_sizes[] = {"initContainers", "containers"};
 
