@@ -68,6 +68,12 @@ static const struct {
     {BINDING("static/shared."), "{\"spec\":{\"volume\":\"nfs-1\",\"anywhere\":true}}", true, false},
     {BINDING("static/"), "{\"spec\":{\"volume\":\"nfs-2\"}}", true, false},
     {BINDING("provisioned/"), "{\"spec\":{\"volume\":\"pvc-" UID "\"}}", true, false},
+    {"csinodes.storage.k8s.io//m1", "{\"metadata\":{}}", false, false},
+    {"persistentvolumes//cloud",
+     "{\"metadata\":{\"annotations\":{\"shoal.dev/"
+     "released\":\"old\"}},\"spec\":{\"claimRef\":{\"name\":\"c\",\"uid\":\"old\","
+     "\"resourceVersion\":\"1\"},\"csi\":{\"driver\":\"a.example\"}}}",
+     false, false},
     {"secrets/other/lost", "{\"metadata\":{}}", false, true},
 };
 
@@ -197,6 +203,24 @@ START_TEST(an_existing_object_is_replaced_only_on_request)
     struct fake_run run = FAKE_RUN(script, "restore", "file", "deploy/web", "-n", "shop",
                                    _i ? "--overwrite" : "--overwrite=false");
     EXPECT_HAS(run.out, _i ? "web in shop replaced\n" : "skipped: it exists and differs");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* With the UID of its deleted PVC, the volume would be released, and its data deleted. */
+START_TEST(a_csi_volume_is_restored_unbound_and_without_the_nodes_of_its_driver)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET /apis/storage.k8s.io/v1/csinodes/m1", .status = 404, .body = "{}"},
+        {.request = "GET /api/v1/persistentvolumes/cloud", .status = 404, .body = "{}"},
+        {.request = "POST /api/v1/persistentvolumes?fieldManager=shoal&fieldValidation=Strict",
+         .contains = "\"annotations\":{}},\"spec\":{\"claimRef\":{\"name\":\"c\"}",
+         .status = 201,
+         .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "persistentvolumes,csinodes");
+    EXPECT_HAS(run.out, "/m1 omitted: it describes a node");
     fake_run_fini(&run);
 }
 END_TEST
@@ -362,6 +386,7 @@ int main(void)
     tcase_add_test(tcase, restore_skips_objects_that_would_rerun_or_be_empty);
     tcase_add_test(tcase, a_stateful_set_is_restored_only_with_its_claims);
     tcase_add_loop_test(tcase, an_existing_object_is_replaced_only_on_request, 0, 2);
+    tcase_add_test(tcase, a_csi_volume_is_restored_unbound_and_without_the_nodes_of_its_driver);
     tcase_add_test(tcase, a_secret_that_cannot_be_unsealed_is_not_written);
     tcase_add_test(tcase, the_owner_of_a_host_is_restored_first);
     tcase_add_test(tcase, objects_are_restored_after_their_definitions_changed);

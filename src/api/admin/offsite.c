@@ -10,6 +10,7 @@
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/volume.h"
 #include "request/outflow.h"
 #include "request/pending.h"
 #include "shoal/backups.h"
@@ -29,6 +30,7 @@ struct listing {
     struct api *api;
     struct model_backup_plan plan;
     json_t *items;
+    json_t *omitted; /* The keys of the PVCs that are bound to volumes of CSI drivers. */
 };
 
 static json_t *describe(struct api *api, const struct model_backup_plan *plan,
@@ -65,6 +67,14 @@ json_t *offsite_summary(struct api *api)
     return describe(api, &plan, &backup);
 }
 
+static bool has_driver(const struct core *core, const struct core_object *pvc)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object binding;
+    return model_binding_key(pvc->key, pvc->uid, key) && core_object(core, key, &binding) &&
+           model_binding_is_external(binding.body);
+}
+
 static bool add_volume(void *context, const struct core_object *pvc)
 {
     struct listing *listing = context;
@@ -72,6 +82,8 @@ static bool add_volume(void *context, const struct core_object *pvc)
     if (core_backup_of_volume(listing->api->host.core, pvc, &backup) && !backup.is_excluded)
         (void)json_array_append_new(listing->items,
                                     describe(listing->api, &listing->plan, &backup));
+    else if (has_driver(listing->api->host.core, pvc))
+        (void)json_array_append_new(listing->omitted, json_string(pvc->key));
     return true;
 }
 
@@ -84,16 +96,18 @@ void offsite_status(struct api_request *request)
     if (!read_plan(request, &listing.plan))
         return;
     listing.items = json_pack("[o]", offsite_summary(api));
+    listing.omitted = json_array();
     core_each_object(api->host.core,
                      model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix), add_volume,
                      &listing);
     (void)core_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, &object);
     json_auto_t *settings = model_body_parse(object.body);
     respond_json(request, 200,
-                 json_pack("{s:s, s:s, s:s, s:I, s:o}", "kind", "BackupStatus", "url",
+                 json_pack("{s:s, s:s, s:s, s:I, s:o, s:o}", "kind", "BackupStatus", "url",
                            field_text(settings, "url"), "schedule",
                            field_text(settings, "schedule"), "keep",
-                           (json_int_t)listing.plan.keep_count, "items", listing.items));
+                           (json_int_t)listing.plan.keep_count, "items", listing.items, "omitted",
+                           listing.omitted));
 }
 
 bool offsite_find_claim(struct api *api, const char *key,

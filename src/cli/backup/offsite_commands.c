@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup.h"
@@ -125,13 +126,13 @@ static const char *problem_of(const json_t *item)
 }
 
 /* Returns the number of items with a problem. */
-static size_t print_items(struct cli *cli, const json_t *items)
+static size_t print_items(struct cli *cli, const json_t *status)
 {
     table_auto_t table = TABLE_INIT;
     size_t problems_count = 0;
     TABLE_COLUMNS(&table, "NAMESPACE", "CONTENTS", "NODE", "BACKED UP", "CHECKED", "VERIFIED",
                   "PROBLEM");
-    JSON_ARRAY_FOREACH (item, items) {
+    JSON_ARRAY_FOREACH (item, field_at(status, "items")) {
         struct model_key key;
         bool is_volume = model_key_parse(field_text(item, "claim"), &key);
         table_cell(&table, TONE_NONE, "%s", is_volume ? key.namespace_name : "-");
@@ -145,6 +146,13 @@ static size_t print_items(struct cli *cli, const json_t *items)
         problems_count += problem_of(item)[0] != '\0';
     }
     table_print(&table, cli, true);
+    JSON_ARRAY_FOREACH (claim, field_at(status, "omitted")) {
+        struct model_key key;
+        if (model_key_parse(json_text(claim), &key))
+            (void)fprintf(cli->io.out,
+                          "the data of pvc/%s in %s is not backed up: it belongs to a CSI driver\n",
+                          key.name, key.namespace_name);
+    }
     return problems_count;
 }
 
@@ -160,7 +168,7 @@ static void print_status(struct cli *cli, const json_t *status)
     output_plain(&schedule, field_text(status, "schedule"));
     (void)fprintf(cli->io.out, "Storage:   %s\nSchedule:  %s (UTC), keeping %lld\n\n",
                   buf_text(&url), buf_text(&schedule), (long long)field_number(status, "keep", 0));
-    (void)print_items(cli, field_at(status, "items"));
+    (void)print_items(cli, status);
 }
 
 static int run_status(struct cli *cli, const struct cli_arguments *arguments)
@@ -207,7 +215,7 @@ static int request_and_wait(struct cli *cli, const struct cli_arguments *argumen
         client_sleep(cli->client, POLL_MS);
     }
     output_progress_end(cli);
-    if (result == 0 && (count = print_items(cli, field_at(status, "items"))) > 0)
+    if (result == 0 && (count = print_items(cli, status)) > 0)
         result = error_set(&error, ERROR_IO, "%zu of %zu backups have a problem", count,
                            json_array_size(field_at(status, "items")));
     json_decref(status);

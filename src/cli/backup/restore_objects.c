@@ -100,6 +100,9 @@ static const char *why_omit(const struct backup_object *object)
 {
     if (object->is_named)
         return NULL;
+    /* With an old node ID, a driver would attach volumes to another host. */
+    if (object->key.kind == MODEL_KIND_CSINODE || object->key.kind == MODEL_KIND_VOLUMEATTACHMENT)
+        return "it describes a node as it was then; name it to restore it";
     if (field_at(object->json, "shoal.workload") != NULL)
         return "its workload creates a new pod; name it to restore it as a standalone Pod";
     if (field_at(object->json, "metadata.deletionTimestamp") != NULL)
