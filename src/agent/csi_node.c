@@ -29,7 +29,7 @@
 struct csi_node {
     uv_timer_t timer;
     json_t *absences; /* By the name of a driver in the CSINode: since when it is missing. */
-    json_t *mounts;   /* What the core was last told: expanded sizes by PersistentVolume. */
+    json_t *mounts;   /* What the core was last told: [size, is_network] by PersistentVolume. */
     json_t *warnings; /* By PVC: the failure of its expansion that was last reported. */
     boot_ms_t republished_boot_ms;
     bool is_writing; /* The CSINode has been submitted. */
@@ -141,22 +141,25 @@ static void reconcile_node(struct agent *agent)
 static void list_mount(void *context, const struct csi_volume_state *volume)
 {
     if (volume->claim[0] != '\0')
-        (void)json_object_set_new(context, volume->name,
-                                  json_integer((json_int_t)volume->expanded_bytes));
+        (void)json_object_set_new(
+            context, volume->name,
+            json_pack("[I, b]", (json_int_t)volume->expanded_bytes, (int)volume->is_network));
 }
 
 static void report_mounts(struct agent *agent)
 {
     json_auto_t *before = agent->csi_node->mounts;
-    json_t *sizes = agent->csi_node->mounts = json_object();
+    json_t *states = agent->csi_node->mounts = json_object();
     size_t count = 0;
-    csi_each_volume(agent->csi, list_mount, sizes);
-    if (json_equal(before, sizes))
+    csi_each_volume(agent->csi, list_mount, states);
+    if (json_equal(before, states))
         return;
     MEM_AUTO struct volume_mount *mounts =
-        MEM_NEW_ARRAY(struct volume_mount, json_object_size(sizes) + 1);
-    JSON_OBJECT_FOREACH (name, size, sizes)
-        mounts[count++] = (struct volume_mount){name, (uint64_t)json_integer_value(size)};
+        MEM_NEW_ARRAY(struct volume_mount, json_object_size(states) + 1);
+    JSON_OBJECT_FOREACH (name, state, states)
+        mounts[count++] =
+            (struct volume_mount){name, (uint64_t)json_integer_value(json_array_get(state, 0)),
+                                  json_is_true(json_array_get(state, 1))};
     const struct volume_event event = {
         .kind = VOLUME_MOUNTS_LISTED, .mounts = mounts, .mounts_count = count};
     agent_step(agent, &(struct event){.kind = EVENT_VOLUME, .volume = &event});

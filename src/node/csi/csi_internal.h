@@ -71,6 +71,7 @@ struct csi_volume {
     struct csi_point staging;
     LIST_HEAD(, csi_mount) mounts;
     bool is_draining;  /* It has lost its last pod, and is not yet unstaged. */
+    bool is_network;   /* As in `csi_volume_state`. */
     json_t *expansion; /* The request of `csi_expand`, until it has succeeded. */
     uint64_t wanted_bytes, expanded_bytes;
     struct csi_retry retry; /* Of expanding, or of unstaging if it is draining. */
@@ -114,6 +115,8 @@ const json_t *csi_driver_find(const struct csi *csi, const char *name, struct er
 /* volumes.c */
 
 void csi_volumes_load(struct csi *csi);
+/* Sets `is_network` if the mount at `target` shows it. */
+void csi_volume_inspect(struct csi_volume *volume, const char *target);
 /* Starts the operations that are due, and frees the mounts and volumes that are gone. */
 void csi_volumes_advance(struct csi *csi);
 void csi_volumes_free(struct csi *csi);

@@ -167,7 +167,10 @@ static void on_call_response(void *user, struct bytes message)
 
 static void on_call_done(void *user, const struct error *error)
 {
-    finish_operation(user, error);
+    struct csi_volume *volume = user;
+    if (error == NULL && is_running(volume, PUBLISH))
+        csi_volume_inspect(volume, volume->mount->target.path);
+    finish_operation(volume, error);
 }
 
 static void start_call(struct csi_volume *volume, const json_t *driver)

@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -140,6 +141,35 @@ int csi_record_remove(const char *path, struct error *error)
 }
 
 /* ---- Listing */
+
+/* Any other type may be on a block device, as "fuseblk" is. */
+static bool is_network_type(const char *type)
+{
+    static const char *const types[] = {"nfs",  "nfs4",   "cifs",   "smb3",
+                                        "ceph", "lustre", "beegfs", "fuse"};
+    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+        if (strcmp(type, types[i]) == 0)
+            return true;
+    return string_has_prefix(type, "fuse.");
+}
+
+bool csi_is_network_mount(const char *table, const char *dir, const char *path)
+{
+    char line[4096];
+    struct mntent entry;
+    bool is_network = false;
+    FILE *mounts = setmntent(table, "re");
+    if (mounts == NULL)
+        return false;
+    /* `dir` may be a symbolic link. The last mount hides the others. */
+    while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
+        const char *rest = strstr(entry.mnt_dir, path + strlen(dir));
+        if (rest != NULL && strcmp(rest, path + strlen(dir)) == 0)
+            is_network = is_network_type(entry.mnt_type);
+    }
+    (void)endmntent(mounts);
+    return is_network;
+}
 
 struct record_search {
     const char *owner;

@@ -15,6 +15,7 @@
 #include "base/error.h"
 
 #define CSI_REGISTRY_NAME "plugins_registry"
+#define CSI_MOUNT_TABLE   "/proc/self/mounts"
 
 /* The members of a record. The kubelet has the first three. */
 #define CSI_RECORD_DRIVER "driverName"
@@ -34,6 +35,9 @@ int csi_record_write(const char *path, const char *text, struct error *error);
 /* Removes the mount point, the record, and the parents that become empty. A directory with contents
  * stays. Fails without a change if `path` is still mounted. */
 int csi_record_remove(const char *path, struct error *error);
+/* Returns true if a network or FUSE file system is mounted at `path`, which is below `dir`. `table`
+ * is CSI_MOUNT_TABLE, except in tests. */
+bool csi_is_network_mount(const char *table, const char *dir, const char *path);
 /* Visits the records of `owner`, those of target paths first. `record` is borrowed. */
 void csi_records_each(const char *dir, const char *owner,
                       void (*visit)(void *context, const char *path, json_t *record),

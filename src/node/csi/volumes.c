@@ -87,6 +87,12 @@ void csi_volumes_free(struct csi *csi)
         free_volume(LIST_FIRST(&csi->volumes));
 }
 
+void csi_volume_inspect(struct csi_volume *volume, const char *target)
+{
+    volume->is_network = volume->is_network ||
+                         csi_is_network_mount(CSI_MOUNT_TABLE, volume->csi->options.dir, target);
+}
+
 static void load_point(void *context, const char *path, json_t *record)
 {
     struct csi_volume *volume = ensure_volume(context, record);
@@ -94,6 +100,8 @@ static void load_point(void *context, const char *path, json_t *record)
                                   ? &add_target(volume, path, record)->target
                                   : &volume->staging;
     point->state = CSI_POINT_RECORDED;
+    if (point != &volume->staging)
+        csi_volume_inspect(volume, path);
 }
 
 void csi_volumes_load(struct csi *csi)
@@ -248,6 +256,7 @@ static void visit_point(const struct volume_visitor *visitor, const struct csi_v
     struct csi_volume_state state = {.name = field_text(point->record, CSI_RECORD_NAME),
                                      .claim = field_text(point->record, CSI_RECORD_CLAIM),
                                      .is_needed = is_needed,
+                                     .is_network = volume->is_network,
                                      .expanded_bytes = volume->expanded_bytes,
                                      .problem = retry->error.message};
     if (!is_needed && point->state != CSI_POINT_ABSENT &&

@@ -18,9 +18,10 @@
 /* Only the volume's lease protects those of the Deployments. */
 static const struct csi_volume csi_volumes[CSI_VOLUMES_COUNT] = {
     {"a", "deployments.apps/default/a", .needs_attacher = true},
-    {"b", "deployments.apps/default/b", .needs_attacher = false},
+    {"b", "deployments.apps/default/b", .is_network = true},
     {"c", "deployments.apps/default/c", .needs_attacher = true, .is_shared = true},
     {"v-d-0", "statefulsets.apps/default/d", .needs_attacher = true},
+    {"e", "deployments.apps/default/e", .is_network = false},
 };
 
 /* ---- Users */
@@ -126,6 +127,21 @@ static bool await_csi(struct csi *csi, bool (*holds)(struct csi *csi), const cha
     return !csi->sim->result->broken;
 }
 
+/* Such a volume waits for its node. */
+static bool is_bare_block_device(const struct csi_volume *volume)
+{
+    return !volume->needs_attacher && !volume->is_network;
+}
+
+static bool movable_pods_run(struct csi *csi)
+{
+    for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++)
+        if (!is_bare_block_device(&csi->volumes[i]) &&
+            csi_nodes_with_pods(csi, &csi->volumes[i], true) == 0)
+            return false;
+    return true;
+}
+
 static bool all_pods_run(struct csi *csi)
 {
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++)
@@ -214,7 +230,7 @@ static bool check_mishap(struct csi *csi, enum csi_mishap mishap, const struct c
     if (csi->hides_attachment) /* The pod's successor needs a new VolumeAttachment. */
         write_workload(csi, volume);
     if (!csi_run_for(csi, CSI_OUTAGE_MS) ||
-        !await_csi(csi, all_pods_run, "a pod does not move to another node with its volume"))
+        !await_csi(csi, movable_pods_run, "a pod does not move to another node with its volume"))
         return false;
     csi->hides_attachment = false;
     fault_heal(sim);

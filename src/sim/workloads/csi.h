@@ -5,12 +5,12 @@
 #include "http_client.h"
 #include "model/kind.h"
 
-#define CSI_VOLUMES_COUNT 4
+#define CSI_VOLUMES_COUNT 5
 
 /* A volume as the storage system knows it. One workload uses it. */
 struct csi_volume {
     const char *claim, *workload_key;
-    bool is_shared, needs_attacher;
+    bool is_shared, needs_attacher, is_network;
     char name[64];     /* Of its PersistentVolume; "" while it has no data. */
     uint64_t attached; /* A bit for each node. */
 };

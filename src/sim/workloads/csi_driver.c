@@ -1,7 +1,7 @@
 /* The simulated CSI drivers: the storage system, stand-ins for external-provisioner, -attacher and
  * -resizer, and each node's mounter. Invariant 235: a volume that allows one node is never attached
  * to two, is never used by pods on two, and is not detached from a running pod. Its data is deleted
- * only after its PVC. */
+ * only after its PVC. A block device without an attacher is never mounted on two. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -85,8 +85,8 @@ static void run_mounter(struct csi *csi, struct sim_node *node,
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
         has_changed |= update_mount(csi, node, i, (users[i] >> node->index & 1) != 0);
         if (mounter->is_mounted[i])
-            mounts[event.mounts_count++] =
-                (struct volume_mount){csi->volumes[i].name, mounter->expanded_bytes[i]};
+            mounts[event.mounts_count++] = (struct volume_mount){
+                csi->volumes[i].name, mounter->expanded_bytes[i], csi->volumes[i].is_network};
     }
     if (has_changed)
         node_step(csi->sim, node, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
@@ -99,6 +99,16 @@ static void check_users(struct csi *csi, const struct csi_volume *volume, uint64
     if (!volume->is_shared && volume->needs_attacher && (users & ~volume->attached) != 0)
         sim_break(csi->sim, "invariant 235: a pod uses %s, which is not attached to its node",
                   volume->claim);
+}
+
+static void check_mounts(struct csi *csi, size_t index)
+{
+    const struct csi_volume *volume = &csi->volumes[index];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < csi->sim->options.nodes; i++)
+        count += csi->sim->nodes[i].powered && csi->mounters[i].is_mounted[index];
+    if (count > 1 && !volume->needs_attacher && !volume->is_network)
+        sim_break(csi->sim, "invariant 235: %s is mounted on two nodes", volume->claim);
 }
 
 /* ---- Time */
@@ -169,6 +179,7 @@ static bool csi_tick(struct csi *csi)
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
         users[i] = csi_nodes_with_pods(csi, &csi->volumes[i], false);
         check_users(csi, &csi->volumes[i], users[i]);
+        check_mounts(csi, i);
     }
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         run_mounter(csi, &sim->nodes[i], users);

@@ -133,12 +133,25 @@ static const char *annotation_of(const char *key, const char *name)
 
 #define SELECTED() annotation_of(CLAIMS "/a", MODEL_ANNOTATION_SELECTED_NODE)
 
+static void list_mount(size_t peer, const char *volume, bool is_network)
+{
+    const struct volume_event event = {
+        .kind = VOLUME_MOUNTS_LISTED,
+        .mounts = &(struct volume_mount){.volume = volume, .is_network = is_network},
+        .mounts_count = volume != NULL};
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
+}
+
 static void list_mounts(size_t peer, const char *volume)
 {
-    const struct volume_event event = {.kind = VOLUME_MOUNTS_LISTED,
-                                       .mounts = &(struct volume_mount){.volume = volume},
-                                       .mounts_count = volume != NULL};
-    cluster_step(&c, peer, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
+    list_mount(peer, volume, false);
+}
+
+static void isolate(size_t peer, bool is_cut)
+{
+    for (size_t i = 0; i < PEERS; i++)
+        if (i != peer)
+            cluster_cut(&c, peer, i, is_cut);
 }
 
 static void delete_object(const char *key)
@@ -251,6 +264,149 @@ START_TEST(a_volume_stays_with_its_node_until_it_is_unmounted)
 }
 END_TEST
 
+/* Node 1 mounts a volume for which a pod on node 2 waits. */
+static void contend(bool is_network)
+{
+    register_driver(1, 9);
+    register_driver(2, 9);
+    put_claim("b", "");
+    put_volume("a", "same", "");
+    put_volume("b", "same", "");
+    run_pod("a", name_of(1));
+    ck_assert_uint_eq(pods_on(1), 1);
+    list_mount(1, "a", is_network);
+    run_pod("b", name_of(2));
+}
+
+START_TEST(only_a_network_file_system_is_taken_from_a_silent_node)
+{
+    char key[CORE_REMOVAL_KEY_BYTES];
+    contend(_i == 1);
+    cluster_kill(&c, 1);
+    cluster_run(&c, _i == 1 ? 30000 : 400000);
+    ck_assert_uint_eq(pods_on(2), (uint64_t)_i);
+    (void)cluster_write(&c, 0, CORE_APPLY, core_removal_key(c.peers[1].node, key), "{}",
+                        CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 5000);
+    ck_assert_uint_eq(pods_on(2), 1);
+}
+END_TEST
+
+/* The new agent has no pod, mount or VolumeAttachment that would remind it of the volume. */
+START_TEST(a_restarted_node_confirms_that_a_block_device_is_unmounted)
+{
+    contend(false);
+    cluster_kill(&c, 1);
+    delete_object("deployments.apps/default/a");
+    cluster_run(&c, 30000);
+    cluster_start(&c, 1);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(pods_on(2), 0);
+    list_mounts(1, NULL);
+    cluster_run(&c, 5000);
+    ck_assert_uint_eq(pods_on(2), 1);
+    ck_assert_str_eq(annotation_of(VOLUMES "/b", MODEL_ANNOTATION_AWAITED_NODE), "");
+}
+END_TEST
+
+START_TEST(a_mount_is_not_reused_after_its_volume_was_elsewhere)
+{
+    contend(true);
+    isolate(1, true);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(pods_on(2), 1);
+    isolate(1, false);
+    cluster_run(&c, 30000);
+    delete_object("deployments.apps/default/b");
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(pods_on(1) + pods_on(2), 0);
+    list_mounts(1, NULL);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(pods_on(1), 1);
+}
+END_TEST
+
+static json_t *volume_with_handle(const char *handle)
+{
+    return json_pack("{s:{s:{s:s, s:s}}}", "spec", "csi", "driver", "a.example", "volumeHandle",
+                     handle);
+}
+
+START_TEST(a_volume_waits_while_its_handle_is_attached_through_another)
+{
+    char other[MODEL_KEY_TEXT_BYTES_MAX], own[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *volume = volume_with_handle("same");
+    (void)model_attachment_key(volume, name_of(1), own);
+    (void)model_attachment_key(volume, name_of(2), other);
+    delete_object("csidrivers.storage.k8s.io//a.example");
+    put(other,
+        "{" STORAGE "'kind':'VolumeAttachment','metadata':{'name':'%s'},'spec':{'attacher':'a."
+        "example','nodeName':'%s','source':{'persistentVolumeName':'shared'}}}",
+        strrchr(other, '/') + 1, name_of(2));
+    register_driver(1, 9);
+    put_volume("a", "same", "");
+    run_pod("a", "");
+    ck_assert(cluster_has(&c, 0, other) && !cluster_has(&c, 0, own));
+    delete_object(other);
+    ck_assert(cluster_has(&c, 0, own));
+}
+END_TEST
+
+static bool has_register(const char *handle)
+{
+    char id[MODEL_VOLUME_ID_BYTES], key[128];
+    json_auto_t *volume = volume_with_handle(handle);
+    const struct core_register_request strong = {.verb = CORE_REGISTER_DELETE};
+    model_volume_id(volume, id);
+    (void)snprintf(key, sizeof(key), "volume//csi:%s", id);
+    cluster_step(
+        &c, 0,
+        &(struct event){
+            .kind = EVENT_REQUEST,
+            .request = {.id = ++c.requests, .verb = CORE_REGISTER, .key = key, .strong = &strong}});
+    cluster_run(&c, 500);
+    const enum error_code code = cluster_response(&c, c.requests)->code;
+    ck_assert(code == ERROR_NONE || code == ERROR_CONFLICT);
+    return code == ERROR_NONE;
+}
+
+/* Round 0 keeps the PVC, and round 2 also deletes the PersistentVolume. */
+START_TEST(a_register_is_freed_if_its_claim_is_deleted_before_the_unmount)
+{
+    register_driver(1, 9);
+    put_volume("a", "a", "");
+    run_pod("a", "");
+    list_mounts(1, "a");
+    delete_object("deployments.apps/default/a");
+    if (_i > 0)
+        delete_object(CLAIMS "/a");
+    if (_i > 1)
+        delete_object(VOLUMES "/a");
+    cluster_run(&c, 20000);
+    ck_assert(cluster_has(&c, 1, CLAIMS "/a") == (_i == 0) &&
+              cluster_has(&c, 1, VOLUMES "/a") == (_i < 2));
+    list_mounts(1, NULL);
+    cluster_run(&c, 20000);
+    ck_assert(has_register("a") == (_i == 0));
+}
+END_TEST
+
+/* A restored PVC names its volume, which has the cloned data already. */
+START_TEST(a_restored_clone_is_bound_to_its_volume)
+{
+    register_driver(1, 9);
+    put_volume("pvc-b", "b", "");
+    put(CLAIMS "/pvc-b",
+        "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'pvc-b','namespace':'"
+        "default'},'spec':{'accessModes':['ReadWriteOnce'],'storageClassName':'a','volumeName':'"
+        "pvc-b','dataSource':{'kind':'PersistentVolumeClaim','name':'a'},'resources':{'requests':{'"
+        "storage':'1Gi'}}}}");
+    cluster_run(&c, 3000);
+    run_pod("pvc-b", "");
+    ck_assert_uint_eq(pods_on(1), 1);
+}
+END_TEST
+
 START_TEST(a_leaving_node_stops_its_pod_before_the_replacement_is_ready)
 {
     register_driver(2, 9);
@@ -330,6 +486,13 @@ int main(void)
     tcase_add_test(tcase, a_provisioner_can_reject_the_selected_node);
     tcase_add_test(tcase, a_node_takes_no_more_volumes_than_its_driver_allows);
     tcase_add_test(tcase, a_volume_stays_with_its_node_until_it_is_unmounted);
+    tcase_add_loop_test(tcase, only_a_network_file_system_is_taken_from_a_silent_node, 0, 2);
+    tcase_add_test(tcase, a_restarted_node_confirms_that_a_block_device_is_unmounted);
+    tcase_add_test(tcase, a_mount_is_not_reused_after_its_volume_was_elsewhere);
+    tcase_add_test(tcase, a_volume_waits_while_its_handle_is_attached_through_another);
+    tcase_add_loop_test(tcase, a_register_is_freed_if_its_claim_is_deleted_before_the_unmount, 0,
+                        3);
+    tcase_add_test(tcase, a_restored_clone_is_bound_to_its_volume);
     tcase_add_test(tcase, a_leaving_node_stops_its_pod_before_the_replacement_is_ready);
     tcase_add_test(tcase, only_the_deletion_of_its_claim_releases_a_volume);
     tcase_add_test(tcase, a_claim_gets_no_local_disk_while_its_class_is_gone);

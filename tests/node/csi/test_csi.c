@@ -17,6 +17,7 @@
 #include "messages.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
+#include "records.h"
 
 #define RUN_UNTIL(condition)                                                                       \
     while (!(condition))                                                                           \
@@ -358,6 +359,19 @@ START_TEST(a_mounted_volume_is_expanded_once_and_republished_on_request)
 }
 END_TEST
 
+START_TEST(only_known_types_count_as_network_file_systems)
+{
+    static const char *const types[] = {"nfs4", "fuse.rclone", "fuseblk", "ext4", "btrfs"};
+    FILE *table = fopen(path_of("mounts"), "we");
+    ck_assert_ptr_nonnull(table);
+    (void)fprintf(table, "a /real/pods/a/mount nfs rw 0 0\nb /real/pods/a/mount %s rw 0 0\n",
+                  types[_i]);
+    (void)fclose(table);
+    ck_assert(csi_is_network_mount(path_of("mounts"), "/link", "/link/pods/a/mount") == (_i < 2));
+    ck_assert(!csi_is_network_mount(path_of("mounts"), "/link", "/link/pods/b/mount"));
+}
+END_TEST
+
 START_TEST(a_registrar_learns_that_its_driver_is_rejected)
 {
     version = _i == 0 ? "0.3.0" : "v1.2.0";
@@ -396,6 +410,7 @@ int main(void)
         tcase_add_test(tcase, a_file_system_that_refuses_fs_group_is_still_usable);
     }
     tcase_add_test(tcase, a_mounted_volume_is_expanded_once_and_republished_on_request);
+    tcase_add_loop_test(tcase, only_known_types_count_as_network_file_systems, 0, 5);
     tcase_add_loop_test(tcase, a_registrar_learns_that_its_driver_is_rejected, 0, 2);
     tcase_add_test(tcase, the_name_of_a_driver_cannot_leave_its_directory);
     suite_add_tcase(suite, tcase);

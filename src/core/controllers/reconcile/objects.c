@@ -46,7 +46,8 @@ static const struct object_controller *const controllers[] = {&object_controller
                                                               &object_controller_pvc_protection,
                                                               &object_controller_reservations,
                                                               &object_controller_external_volumes,
-                                                              &object_controller_attachments};
+                                                              &object_controller_attachments,
+                                                              &object_controller_awaited_volumes};
 
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 

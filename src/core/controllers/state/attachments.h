@@ -25,6 +25,9 @@ struct attachment_record {
     uint64_t node;   /* The node that the volume may be attached to, or 0. */
     char node_name[MODEL_NAME_CHARS_MAX + 1];
     uint8_t uid[16]; /* Of that VolumeAttachment. */
+    /* The holder may have mounted a block device that no attacher can take from it. The expiry of
+     * its lease then frees nothing. */
+    bool is_pinned;
 };
 
 /* This node's knowledge of the register, and its lease. */
@@ -53,6 +56,7 @@ struct attachment {
     bool is_stale;   /* Another node may have used the volume since it was mounted here. */
     bool is_mounted; /* As the agent last reported, along with `expanded_bytes`. */
     uint64_t expanded_bytes;
+    bool is_network; /* The agent has seen that it is no block device. */
     boot_ms_t tracked_boot_ms, due_boot_ms;
     /* Pods start once this disk write is durable, so that a restarted agent knows their volumes. */
     uint64_t disk_sequence;

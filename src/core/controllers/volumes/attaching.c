@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "claims/matching.h"
 #include "csi.h"
@@ -15,6 +16,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -22,9 +24,6 @@
 #include "replication.h"
 #include "writes/writer.h"
 
-/* A volume that no other node needs stays attached to an unreachable node for as long as in
- * Kubernetes. Pods that share it may still run there. */
-#define ABANDONED_MS 360000
 /* How often a VolumeAttachment's node is checked. */
 #define SURVEY_MS 10000
 
@@ -125,7 +124,8 @@ static bool is_attached(const struct attaching *work, const struct store_object 
 static struct attachment_record own_record(const struct attaching *work)
 {
     const uint64_t self = work->ctx->control->config.node;
-    struct attachment_record record = {.holder = self, .node = self};
+    struct attachment_record record = {
+        .holder = self, .node = self, .is_pinned = work->attachment->lease.record.is_pinned};
     memcpy(record.node_name, work->node_name, sizeof(record.node_name));
     return record;
 }
@@ -200,7 +200,7 @@ static bool recorded_is_gone(const struct attaching *work,
 
 struct stray_search {
     const struct attaching *work;
-    const char *kept_key;
+    const char *kept_key, *source;
     const struct store_object *found;
 };
 
@@ -209,7 +209,7 @@ static bool find_stray(void *context, const struct store_object *object)
     struct stray_search *search = context;
     char key[MODEL_KEY_TEXT_BYTES_MAX], node_name[MODEL_NAME_CHARS_MAX + 1];
     if (strcmp(object->key, search->kept_key) != 0 &&
-        model_json_contains(object->body, search->work->attachment->volume, 0) &&
+        model_json_contains(object->body, search->source, 0) &&
         slice_text(slice_member(slice_from_member(object->body, "spec"), "nodeName"), node_name,
                    sizeof(node_name)) &&
         strcmp(model_attachment_key(search->work->volume, node_name, key), object->key) == 0)
@@ -218,11 +218,15 @@ static bool find_stray(void *context, const struct store_object *object)
 }
 
 /* Returns a VolumeAttachment of the volume other than `kept_key`, or NULL. The register does not
- * know those from before a reset of the voters, or before a change of the access modes. */
+ * know those from before a reset of the voters, or before a change of the access modes. With
+ * `is_any`, it may be for any PersistentVolume with the same handle. */
 static const struct store_object *find_other_attachment(const struct attaching *work,
-                                                        const char *kept_key)
+                                                        const char *kept_key, bool is_any)
 {
-    struct stray_search search = {.work = work, .kept_key = kept_key};
+    buf_auto_t source = BUF_INIT;
+    buf_printf(&source, "\"%s\":\"%s\"", is_any ? "attacher" : "persistentVolumeName",
+               is_any ? work->driver : work->attachment->volume);
+    struct stray_search search = {.work = work, .kept_key = kept_key, .source = buf_text(&source)};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     store_each_object(work->ctx->view->store,
                       model_key_prefix(&model_kind_volumeattachment, NULL, prefix), find_stray,
@@ -234,7 +238,7 @@ static const struct store_object *find_other_attachment(const struct attaching *
 static bool detach_others(const struct attaching *work, const char *kept_key)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *object = find_other_attachment(work, kept_key);
+    const struct store_object *object = find_other_attachment(work, kept_key, false);
     if (object != NULL)
         return detach(work, object);
     if (recorded_is_gone(work, key) || strcmp(key, kept_key) == 0 || !work->needs_attacher)
@@ -243,6 +247,20 @@ static bool detach_others(const struct attaching *work, const char *kept_key)
         return detach(work, object);
     create_recorded(work, key);
     return false;
+}
+
+/* Returns true once pods may mount a volume that has no attacher. The shim stops them when the
+ * lease ends, but a mounted block device keeps writing. Any volume may be one until it is
+ * mounted. */
+static bool pin_unless_network(const struct attaching *work)
+{
+    struct attachment *attachment = work->attachment;
+    struct attachment_record record = attachment->lease.record;
+    const bool was_pinned = record.is_pinned;
+    record.is_pinned = !attachment->is_network;
+    if (record.is_pinned != was_pinned)
+        attachment_lease_write(work->ctx, attachment, &record);
+    return was_pinned || attachment->is_network;
 }
 
 static bool attach_exclusively(const struct attaching *work)
@@ -258,9 +276,14 @@ static bool attach_exclusively(const struct attaching *work)
     if (!work->attachment->is_ready && !detach_others(work, is_inherited ? "" : work->key))
         return false;
     if (!work->needs_attacher)
-        return true;
+        return pin_unless_network(work);
     const struct store_object *object = store_object(work->ctx->view->store, work->key);
     if (object == NULL && is_gone) {
+        /* Its pods have no lease if it is shared, so it must not be detached from them. */
+        if (find_other_attachment(work, work->key, true) != NULL)
+            return hold_back(
+                work,
+                "another PersistentVolume with the same volumeHandle is attached to another node");
         record_new(work, record);
     } else if (object == NULL) {
         create_recorded(work, key);
@@ -287,7 +310,7 @@ static bool clean_up(const struct attaching *work)
         const struct store_object *object = store_object(ctx->view->store, work->key);
         if (lease->record.holder != 0 && lease->age_ms < LEASE_EXPIRED_MS)
             return object == NULL || detach(work, object);
-        if (lease->record.node == 0 && find_other_attachment(work, "") == NULL)
+        if (lease->record.node == 0 && find_other_attachment(work, "", false) == NULL)
             return true;
     }
     attachment_lease_keep(ctx, attachment, true);
@@ -326,9 +349,33 @@ static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
     if (lease->record.holder == 0 || lease->record.holder == work->ctx->control->config.node)
         return false;
     why_name_node(work->ctx->view, lease->record.holder, &holder);
+    if (attachment_lease_awaits_unmount(work->ctx, work->attachment))
+        return hold_back(work,
+                         "the volume may still be mounted on %.50s: start its agent, or power it "
+                         "off and remove it (shoal node remove)",
+                         buf_text(&holder));
     return hold_back(work,
                      "the volume is in use on %.60s, and its access mode allows only one node",
                      buf_text(&holder));
+}
+
+/* Names the node whose unmount is awaited, because a restarted agent may know nothing of the
+ * register that it has pinned. */
+static void announce_awaited_node(const struct attaching *work, const struct store_object *pv)
+{
+    const struct attachment_lease *lease = &work->attachment->lease;
+    char node[17];
+    if (!lease->is_known)
+        return;
+    json_auto_t *next = json_deep_copy(work->volume);
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, lease->record.holder);
+    if (attachment_lease_awaits_unmount(work->ctx, work->attachment))
+        model_annotate(next, MODEL_ANNOTATION_AWAITED_NODE, json_string(node));
+    else
+        (void)json_object_del(field_at(next, "metadata.annotations"),
+                              MODEL_ANNOTATION_AWAITED_NODE);
+    if (!json_equal(next, work->volume))
+        object_submit_if_current(work->ctx, pv, next);
 }
 
 bool attaching_advance(const struct reconcile_context *ctx, struct attachment *attachment,
@@ -352,6 +399,8 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
     (void)snprintf(work.node_name, sizeof(work.node_name), "%.*s", (int)name.size_bytes,
                    (const char *)name.data);
     (void)model_attachment_key(volume, work.node_name, work.key);
+    if (attachment->is_exclusive && !work.needs_attacher)
+        announce_awaited_node(&work, pv);
     return attachment->is_exclusive ? reconcile_exclusive(&work, has_pods)
                                     : reconcile_shared(&work, has_pods);
 }
@@ -367,15 +416,22 @@ static bool has_abandoned(const struct control_view *view, uint64_t id)
             view->now.boot_ms >= node.since_boot_ms + ABANDONED_MS);
 }
 
+/* Returns the node whose ID is in an annotation, or 0. */
+static uint64_t annotated_node(const json_t *json, const char *name)
+{
+    uint64_t node = 0;
+    (void)model_node_id_parse(
+        json_text(json_object_get(field_at(json, "metadata.annotations"), name)), SIZE_MAX, &node);
+    return node;
+}
+
 static boot_ms_t survey_attachment(const struct object_view *view,
                                    const struct object_writer *writer)
 {
     const struct reconcile_context *ctx = writer->ctx;
     json_auto_t *json = model_body_parse(view->object->body);
-    const char *id = json_string_value(
-        json_object_get(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_ATTACHED_NODE));
-    uint64_t node = 0;
-    if (id == NULL || model_node_id_parse(id, SIZE_MAX, &node) == 0)
+    const uint64_t node = annotated_node(json, MODEL_ANNOTATION_ATTACHED_NODE);
+    if (node == 0)
         return BOOT_MS_NEVER;
     const bool is_own = node == ctx->control->config.node;
     if (!is_own && (view->lacks_majority || !has_abandoned(view->cluster, node) ||
@@ -393,3 +449,18 @@ static boot_ms_t survey_attachment(const struct object_view *view,
 
 const struct object_controller object_controller_attachments = {
     .kind = &model_kind_volumeattachment, .reconcile = survey_attachment};
+
+/* The entry releases the register, once the agent has reported that the volume is not mounted. */
+static boot_ms_t survey_awaited(const struct object_view *view, const struct object_writer *writer)
+{
+    if (!model_json_contains(view->object->body, MODEL_ANNOTATION_AWAITED_NODE, 0))
+        return BOOT_MS_NEVER;
+    json_auto_t *volume = model_body_parse(view->object->body);
+    if (annotated_node(volume, MODEL_ANNOTATION_AWAITED_NODE) != writer->ctx->control->config.node)
+        return BOOT_MS_NEVER;
+    (void)attachment_ensure(writer->ctx->control, view->cluster, view->object);
+    return view->now.boot_ms + SURVEY_MS;
+}
+
+const struct object_controller object_controller_awaited_volumes = {
+    .kind = &model_kind_persistentvolume, .finalizes = true, .reconcile = survey_awaited};

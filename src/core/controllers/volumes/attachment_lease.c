@@ -1,6 +1,7 @@
 /* The register of an external volume that only one node may use. As in fencing.c, each write by the
  * holder is a lease, which the holder then extends without writes. Another node takes the register
- * only if the voters confirm that it has done neither for a whole lease. */
+ * only if the voters confirm that it has done neither for a whole lease, and only if the value
+ * is not pinned. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -36,8 +37,9 @@ static json_t *encode_record(const struct attachment *attachment,
                          "uid", model_uid_format(attachment->claim_uid, uid));
     (void)snprintf(holder, sizeof(holder), "%016" PRIx64, record->holder);
     (void)snprintf(node, sizeof(node), "%016" PRIx64, record->node);
-    return json_pack("{s:s, s:s, s:s, s:s}", "holder", holder, "node", node, "nodeName",
-                     record->node_name, "attachment", model_uid_format(record->uid, uid));
+    return json_pack("{s:s, s:s, s:s, s:s, s:b}", "holder", holder, "node", node, "nodeName",
+                     record->node_name, "attachment", model_uid_format(record->uid, uid), "pinned",
+                     (int)record->is_pinned);
 }
 
 static struct attachment_record decode_record(struct bytes value)
@@ -49,6 +51,7 @@ static struct attachment_record decode_record(struct bytes value)
     if (model_uid_parse(field_text(json, "attachment"), record.uid))
         (void)model_node_id_parse(field_text(json, "node"), SIZE_MAX, &record.node);
     (void)snprintf(record.node_name, sizeof(record.node_name), "%s", field_text(json, "nodeName"));
+    record.is_pinned = field_true(json, "pinned");
     return record;
 }
 
@@ -136,6 +139,17 @@ bool attachment_lease_is_held(const struct reconcile_context *ctx,
            ctx->view->now.boot_ms + LEASE_STOP_MS < attachment->lease.until_boot_ms;
 }
 
+bool attachment_lease_awaits_unmount(const struct reconcile_context *ctx,
+                                     const struct attachment *attachment)
+{
+    const struct attachment_lease *lease = &attachment->lease;
+    const enum control_presence presence = node_find(ctx->view, lease->record.holder).presence;
+    /* A node that was removed is forgotten later, but an unknown one may also be new. */
+    return lease->record.is_pinned && lease->record.holder != ctx->control->config.node &&
+           lease->age_ms >= LEASE_EXPIRED_MS && presence != CONTROL_NODE_REMOVED &&
+           (presence != CONTROL_NODE_FORGOTTEN || lease->age_ms < ABANDONED_MS);
+}
+
 static void extend_attachment_lease(const struct reconcile_context *ctx,
                                     struct attachment *attachment)
 {
@@ -172,7 +186,9 @@ void attachment_lease_keep(const struct reconcile_context *ctx, struct attachmen
         if (lease->ballot.counter == 0 &&
             now_boot_ms + LEASE_MS - LEASE_RENEW_MS > lease->until_boot_ms)
             attachment_lease_write(ctx, attachment, &record);
-    } else if (lease->is_known && takes && is_free && ctx->view->is_synced) {
+    } else if (lease->is_known && takes && is_free && ctx->view->is_synced &&
+               !attachment_lease_awaits_unmount(ctx, attachment)) {
+        record.is_pinned = false;
         /* A voter that returns after a reset would confirm an old value (docs/adr/0190). */
         attachment_lease_write(ctx, attachment, &record);
     } else if (lease->sent_boot_ms == 0 || now_boot_ms >= lease->sent_boot_ms + READ_AGAIN_MS) {

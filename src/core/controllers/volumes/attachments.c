@@ -1,6 +1,5 @@
 /* Reconciles the external volumes of this node's pods (docs/adr/0235). The pods of an exclusive
- * volume are stopped before its lease expires, which also protects the volumes of drivers that
- * attach nothing. */
+ * volume are stopped before its lease expires. */
 #include <stdio.h>
 
 #include "controllers/csi.h"

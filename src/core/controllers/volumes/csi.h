@@ -6,6 +6,10 @@
 #include "control_internal.h"
 #include "effect/replica_task.h"
 
+/* A volume that no other node needs stays attached to an unreachable node for as long as in
+ * Kubernetes. Pods that share it may still run there. */
+#define ABANDONED_MS 360000
+
 /* ---- external_claims.c: the PVCs of local pods */
 /* Lists the external PVCs of a pod that has yet to start. Stops the pod and returns false if a
  * driver cannot use that many volumes on this node. */
@@ -43,6 +47,10 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
 /* Returns true if this node has the lease for long enough to start a pod. */
 bool attachment_lease_is_held(const struct reconcile_context *ctx,
                               const struct attachment *attachment);
+/* Returns true if another node's lease has expired, but its mount may still write. That lasts until
+ * it releases the register, or an administrator removes it. */
+bool attachment_lease_awaits_unmount(const struct reconcile_context *ctx,
+                                     const struct attachment *attachment);
 /* Reads the register unless it is known, and keeps the lease if this node has it. If `takes` is
  * set, also takes a lease that is free or has expired. */
 void attachment_lease_keep(const struct reconcile_context *ctx, struct attachment *attachment,

@@ -150,6 +150,7 @@ void attachments_take_mounts(struct control *control, const struct control_view 
         if (attachment == NULL)
             continue;
         attachment->is_mounted = true;
+        attachment->is_network |= event->mounts[i].is_network;
         attachment->expanded_bytes = event->mounts[i].expanded_bytes;
     }
 }

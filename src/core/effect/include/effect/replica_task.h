@@ -61,6 +61,7 @@ struct replica_orphan {
 struct volume_mount {
     const char *volume;      /* The name of its PersistentVolume. */
     uint64_t expanded_bytes; /* The size to which the node has expanded it, or 0. */
+    bool is_network;         /* It was seen to be a network or FUSE file system. */
 };
 
 enum volume_event_kind {

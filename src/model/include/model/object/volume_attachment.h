@@ -10,6 +10,10 @@
 /* The PersistentVolume's claimRef.uid, once the PVC with that UID is known to be deleted. */
 #define MODEL_ANNOTATION_RELEASED "shoal.dev/released"
 
+/* On a PersistentVolume, the ID of a node that has lost its lease and has yet to confirm that the
+ * volume is unmounted. It only prompts that node, and decides nothing. */
+#define MODEL_ANNOTATION_AWAITED_NODE "shoal.dev/awaits-unmount"
+
 /* The ID of the node that a VolumeAttachment is for. Shoal leaves those without it alone. */
 #define MODEL_ANNOTATION_ATTACHED_NODE "shoal.dev/node-id"
 /* The driver that should provision a PVC. Older provisioners read only the second name. */

@@ -78,6 +78,7 @@ void csi_retain(struct csi *csi, const json_t *pod_ids);
 struct csi_volume_state {
     const char *name, *claim; /* As in the request. */
     bool is_needed;           /* Otherwise it is being unmounted. */
+    bool is_network;          /* A pod's mount was seen to be a network or FUSE file system. */
     uint64_t expanded_bytes;  /* The size of the last successful `csi_expand`, or 0. */
     /* Why it could not be expanded, or else why it could not be unmounted; "" if nothing failed. */
     const char *problem;
