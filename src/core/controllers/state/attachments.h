@@ -24,7 +24,8 @@ struct attachment_record {
     uint64_t holder; /* The node that has the lease, or 0. */
     uint64_t node;   /* The node that the volume may be attached to, or 0. */
     char node_name[MODEL_NAME_CHARS_MAX + 1];
-    uint8_t uid[16]; /* Of that VolumeAttachment. */
+    uint8_t uid[16];   /* Of that VolumeAttachment. */
+    bool is_detaching; /* Its deletion may have been requested, so it must not be used again. */
     /* The holder may have mounted a block device that no attacher can take from it. The expiry of
      * its lease then frees nothing. */
     bool is_pinned;

@@ -234,17 +234,29 @@ static const struct store_object *find_other_attachment(const struct attaching *
     return search.found;
 }
 
+/* Notes the deletion of the recorded VolumeAttachment in the register first. The attacher may act
+ * on a deletion that a power failure then undoes, and the object would still say "attached". */
+static bool detach_durably(const struct attaching *work, const struct store_object *object)
+{
+    struct attachment_record record = work->attachment->lease.record;
+    if (record.is_detaching || memcmp(object->uid, record.uid, sizeof(record.uid)) != 0)
+        return detach(work, object);
+    record.is_detaching = true;
+    attachment_lease_write(work->ctx, work->attachment, &record);
+    return false;
+}
+
 /* Returns true once the volume has no VolumeAttachment but `kept_key`, which may be "". */
 static bool detach_others(const struct attaching *work, const char *kept_key)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object = find_other_attachment(work, kept_key, false);
     if (object != NULL)
-        return detach(work, object);
+        return detach_durably(work, object);
     if (recorded_is_gone(work, key) || strcmp(key, kept_key) == 0 || !work->needs_attacher)
         return true;
     if ((object = store_object(work->ctx->view->store, key)) != NULL)
-        return detach(work, object);
+        return detach_durably(work, object);
     create_recorded(work, key);
     return false;
 }
@@ -294,8 +306,13 @@ static bool attach_exclusively(const struct attaching *work)
         memcpy(record.uid, object->uid, sizeof(record.uid));
         attachment_lease_write(work->ctx, work->attachment, &record);
         return false;
+    } else if (recorded->is_detaching) {
+        return detach(work, object);
     }
-    return is_attached(work, object);
+    /* An unfinished write may yet set `is_detaching`. */
+    const struct attachment_lease *lease = &work->attachment->lease;
+    return is_attached(work, object) &&
+           (work->attachment->is_ready || (lease->is_known && lease->request == 0));
 }
 
 /* Detaches a volume that this node does not need, wherever it is attached, and releases its lease.

@@ -37,9 +37,9 @@ static json_t *encode_record(const struct attachment *attachment,
                          "uid", model_uid_format(attachment->claim_uid, uid));
     (void)snprintf(holder, sizeof(holder), "%016" PRIx64, record->holder);
     (void)snprintf(node, sizeof(node), "%016" PRIx64, record->node);
-    return json_pack("{s:s, s:s, s:s, s:s, s:b}", "holder", holder, "node", node, "nodeName",
+    return json_pack("{s:s, s:s, s:s, s:s, s:b, s:b}", "holder", holder, "node", node, "nodeName",
                      record->node_name, "attachment", model_uid_format(record->uid, uid), "pinned",
-                     (int)record->is_pinned);
+                     (int)record->is_pinned, "detaching", (int)record->is_detaching);
 }
 
 static struct attachment_record decode_record(struct bytes value)
@@ -52,6 +52,7 @@ static struct attachment_record decode_record(struct bytes value)
         (void)model_node_id_parse(field_text(json, "node"), SIZE_MAX, &record.node);
     (void)snprintf(record.node_name, sizeof(record.node_name), "%s", field_text(json, "nodeName"));
     record.is_pinned = field_true(json, "pinned");
+    record.is_detaching = field_true(json, "detaching");
     return record;
 }
 
