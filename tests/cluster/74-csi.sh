@@ -127,6 +127,7 @@ csi_step_shared() {
     csi_pod writer m2 'persistentVolumeClaim: {claimName: shared}'
     csi_pod reader m3 'persistentVolumeClaim: {claimName: shared, readOnly: true}'
     csi_await writer reader
+    expect_equal "a second apply" 'persistentvolumeclaim/shared unchanged' "$(csi_claim shared ReadWriteMany)"
     csi_exec writer 'echo hello >/data/file'
     expect_equal "the other node" $'hello\nread-only' "$(csi_exec reader 'cat /data/file; touch /data/x 2>/dev/null || echo read-only')"
     expect_equal "NodeStageVolume" \

@@ -9,12 +9,14 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
+#include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/reservation.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
 #include "model/object/volume_attachment.h"
+#include "model/object/volume_group.h"
 #include "model/object/volume_policy.h"
 #include "model/units/quantity.h"
 #include "replicas.h"
@@ -82,6 +84,22 @@ static void choose_class(struct api *api, json_t *json, const json_t *stored)
     hide_class(json, stored);
 }
 
+/* A manifest that is applied again keeps the annotations for a CSI driver. A provisioner that
+ * removes the selected node leaves the first one in place. */
+static void keep_provisioner(json_t *json, const json_t *stored)
+{
+    static const char *const names[] = {MODEL_ANNOTATION_PROVISIONER,
+                                        MODEL_ANNOTATION_PROVISIONER_BETA,
+                                        MODEL_ANNOTATION_SELECTED_NODE};
+    const json_t *before = field_at(stored, "metadata.annotations");
+    if (!model_provisioner_is_external(json_text(json_object_get(before, names[0]))) ||
+        json_object_get(field_at(json, "metadata.annotations"), names[0]) != NULL)
+        return;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (json_object_get(before, names[i]) != NULL)
+            model_annotate(json, names[i], json_incref(json_object_get(before, names[i])));
+}
+
 /* ---- Bindings */
 
 bool binding_find(struct api *api, const struct core_object *pvc, struct model_binding *ret_binding)
@@ -141,6 +159,7 @@ bool pvc_choose(struct api_request *request, const struct resource_path *path, j
                                 path->namespace_name, path->name, &pvc);
     json_auto_t *stored = exists ? present_body(request->api, &pvc) : NULL;
     choose_class(request->api, json, stored);
+    keep_provisioner(json, stored);
     if (!exists || !model_deletion_of(pvc.body).protects)
         remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
     if (exists && find_volume_name(request->api, &pvc, volume) &&
