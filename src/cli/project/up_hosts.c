@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/memory_auto.h"

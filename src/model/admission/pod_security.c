@@ -487,7 +487,7 @@ static bool has_confining_annotation(struct bytes canonical)
     json_auto_t *root = slice_parse_hollow(canonical, true);
     JSON_OBJECT_FOREACH (key, value, field_at(pod_of(root), "metadata.annotations"))
         if (string_has_prefix(key, MODEL_APP_ARMOR_PREFIX) && json_string_length(value) > 0 &&
-            strcmp(json_string_value(value), "unconfined") != 0)
+            strcmp(json_text(value), "unconfined") != 0)
             return true;
     return false;
 }
