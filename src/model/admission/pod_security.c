@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "model/admission/grants.h"
