@@ -15,7 +15,7 @@ static const struct misuse misuses[] = {
     {{"replace", "web"}, 2, "unknown command 'replace': `shoal apply"},
     {{"image"}, 2, "specify a subcommand: shoal image build, load, list"},
     {{"admin", "quarantine"}, 2, "specify a subcommand: shoal admin quarantine list, release"},
-    {{"admin", "state", "sav"}, 2, "did you mean 'admin state save'?"},
+    {{"admin", "state", "sxve"}, 2, "did you mean 'admin state save'?"},
     {{"state", "save", "file"}, 2, "unknown command 'state': it is now `shoal admin state`"},
     {{"plan", "-f", "x"}, 2, "unknown command 'plan': `shoal apply --dry-run"},
     {{"lease", "show", "x"}, 2, "unknown command 'lease show': `shoal get lease"},

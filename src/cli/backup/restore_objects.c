@@ -95,13 +95,18 @@ static const bool records_writer[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = true,
 };
 
+/* With an old node ID, a CSI driver would attach volumes to another host. */
+static const bool describes_node[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_CSINODE] = true,
+    [MODEL_KIND_VOLUMEATTACHMENT] = true,
+};
+
 /* Returns why the cluster is complete without the object, or NULL. */
 static const char *why_omit(const struct backup_object *object)
 {
     if (object->is_named)
         return NULL;
-    /* With an old node ID, a driver would attach volumes to another host. */
-    if (object->key.kind == MODEL_KIND_CSINODE || object->key.kind == MODEL_KIND_VOLUMEATTACHMENT)
+    if (describes_node[object->key.kind])
         return "it describes a node as it was then; name it to restore it";
     if (field_at(object->json, "shoal.workload") != NULL)
         return "its workload creates a new pod; name it to restore it as a standalone Pod";
