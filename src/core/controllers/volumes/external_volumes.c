@@ -68,6 +68,12 @@ static boot_ms_t release_external(const struct object_view *view,
 const struct object_controller object_controller_external_volumes = {
     .kind = &model_kind_persistentvolume, .finalizes = true, .reconcile = release_external};
 
+static bool is_resize_condition(const char *type)
+{
+    return strcmp(type, "Resizing") == 0 || strcmp(type, "FileSystemResizePending") == 0 ||
+           strcmp(type, "ControllerResizeError") == 0 || strcmp(type, "NodeResizeError") == 0;
+}
+
 void external_volumes_finish_expansion(const struct reconcile_context *ctx,
                                        const struct attachment *attachment)
 {
@@ -81,7 +87,7 @@ void external_volumes_finish_expansion(const struct reconcile_context *ctx,
     json_t *status = json_object_get(body, "status");
     json_t *conditions = json_object_get(status, "conditions");
     for (size_t i = json_array_size(conditions); i-- > 0;)
-        if (strstr(field_text(json_array_get(conditions, i), "type"), "Resiz") != NULL)
+        if (is_resize_condition(field_text(json_array_get(conditions, i), "type")))
             (void)json_array_remove(conditions, i);
     if (json_array_size(conditions) == 0)
         (void)json_object_del(status, "conditions");
