@@ -292,6 +292,19 @@ START_TEST(only_a_network_file_system_is_taken_from_a_silent_node)
 }
 END_TEST
 
+/* `_i` varies the time until the next renewal of the lease. */
+START_TEST(a_network_file_system_is_unpinned_without_waiting_for_a_renewal)
+{
+    contend(false);
+    cluster_run(&c, (uint64_t)_i * 700);
+    list_mount(1, "a", true);
+    cluster_run(&c, 300);
+    cluster_kill(&c, 1);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(pods_on(2), 1);
+}
+END_TEST
+
 /* The new agent has no pod, mount or VolumeAttachment that would remind it of the volume. */
 START_TEST(a_restarted_node_confirms_that_a_block_device_is_unmounted)
 {
@@ -487,6 +500,8 @@ int main(void)
     tcase_add_test(tcase, a_node_takes_no_more_volumes_than_its_driver_allows);
     tcase_add_test(tcase, a_volume_stays_with_its_node_until_it_is_unmounted);
     tcase_add_loop_test(tcase, only_a_network_file_system_is_taken_from_a_silent_node, 0, 2);
+    tcase_add_loop_test(tcase, a_network_file_system_is_unpinned_without_waiting_for_a_renewal, 0,
+                        3);
     tcase_add_test(tcase, a_restarted_node_confirms_that_a_block_device_is_unmounted);
     tcase_add_test(tcase, a_mount_is_not_reused_after_its_volume_was_elsewhere);
     tcase_add_test(tcase, a_volume_waits_while_its_handle_is_attached_through_another);

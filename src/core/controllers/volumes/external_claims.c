@@ -150,6 +150,9 @@ void attachments_take_mounts(struct control *control, const struct control_view 
         if (attachment == NULL)
             continue;
         attachment->is_mounted = true;
+        /* Unpin it at once. Until then, a failure of this node strands the volume. */
+        if (event->mounts[i].is_network && !attachment->is_network)
+            attachment_schedule(control, attachment, 0);
         attachment->is_network |= event->mounts[i].is_network;
         attachment->expanded_bytes = event->mounts[i].expanded_bytes;
     }
