@@ -132,7 +132,7 @@ void compose_project_print_notes(const struct compose_project *project, bool is_
  * `volumes` maps the names of services to lists of paths. The services keep their addresses and
  * images, but all JSON in them is replaced. Returns like compose_project_convert(). */
 int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes);
-/* Returns true if a PVC stands in for one of the project's directories. */
+/* Returns true if a PVC replaces one of the project's directories. */
 bool compose_project_has_bind_claims(const struct compose_project *project);
 /* Converts the project again, so that each of its directories stays in the PVC that it has.
  * `names` has the existing PVCs as keys. Otherwise like compose_project_add_image_volumes(). */
