@@ -2,6 +2,7 @@
  * connection picks a bucket at random or by client IP. Each backend has an even share of the
  * buckets and keeps them as other backends come and go, so one pod change updates only a few map
  * elements, regardless of the number of Services. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -330,20 +331,47 @@ static void free_change(struct change *change)
     mem_free(change->new);
 }
 
+static int compare_owners(const void *left, const void *right)
+{
+    const struct podnet_owner *a = *(const struct podnet_owner *const *)left;
+    const struct podnet_owner *b = *(const struct podnet_owner *const *)right;
+    const int order = memcmp(a->id, b->id, sizeof(a->id));
+    return order != 0 ? order : (a > b) - (a < b);
+}
+
+/* Lists the last entry for each ID, because a change takes over its owner's old frontends. Returns
+ * their number. */
+static size_t list_distinct(const struct podnet_owner *all, size_t all_count,
+                            const struct podnet_owner **ret_owners)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < all_count; i++)
+        ret_owners[i] = &all[i];
+    qsort(ret_owners, all_count, sizeof(ret_owners[0]), compare_owners);
+    for (size_t i = 0; i < all_count; i++)
+        if (i + 1 == all_count ||
+            memcmp(ret_owners[i]->id, ret_owners[i + 1]->id, sizeof(all->id)) != 0)
+            ret_owners[count++] = ret_owners[i];
+    return count;
+}
+
 int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,
                          size_t owners_count, struct error *error)
 {
     char name[FRONTENDS_NAME_BYTES];
     struct nft nft;
-    MEM_AUTO struct change *changes = MEM_NEW_ARRAY(struct change, owners_count + 1);
+    MEM_AUTO const struct podnet_owner **distinct =
+        MEM_NEW_ARRAY(const struct podnet_owner *, owners_count + 1);
+    const size_t count = list_distinct(owners, owners_count, distinct);
+    MEM_AUTO struct change *changes = MEM_NEW_ARRAY(struct change, count + 1);
     int result = 0;
     pthread_mutex_lock(&podnet->lock);
     podnet_name_frontends(podnet, name);
     nft_init(&nft, name);
-    for (size_t i = 0; i < owners_count; i++)
-        changes[i] = begin(podnet, &nft, &owners[i]);
-    for (size_t i = 0; i < owners_count; i++) {
-        finish(podnet, &nft, owners[i].id, &changes[i]);
+    for (size_t i = 0; i < count; i++)
+        changes[i] = begin(podnet, &nft, distinct[i]);
+    for (size_t i = 0; i < count; i++) {
+        finish(podnet, &nft, distinct[i]->id, &changes[i]);
         route_loopback(podnet, &changes[i]);
     }
     if (!podnet->frontends_synced) /* podnet_sync_frontends() writes the changes later. */
@@ -352,9 +380,9 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
     else if (podnet_commit_frontends(podnet, &nft, error) < 0)
         result = podnet_write_frontends(podnet, error);
     if (podnet->frontends_synced && result == 0)
-        result = route_changes(podnet, changes, owners_count, error);
+        result = route_changes(podnet, changes, count, error);
     podnet->service_routes_dirty |= result < 0;
-    for (size_t i = 0; i < owners_count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (podnet->frontends_synced && result == 0)
             forget_flows(podnet, &changes[i]);
         free_change(&changes[i]);

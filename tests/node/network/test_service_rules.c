@@ -369,6 +369,23 @@ START_TEST(an_address_moves_between_owners)
 }
 END_TEST
 
+START_TEST(the_last_entry_of_an_owner_counts)
+{
+    struct fixture fixture;
+    struct error error = ERROR_INIT;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend old = virtual_port(&fixture, 1), new = virtual_port(&fixture, 1);
+    new.backends = &fixture.backends[1];
+    set(&fixture, 1, &old);
+    const struct podnet_owner owners[] = {owner_of(1, NULL), owner_of(2, NULL), owner_of(1, &new)};
+    ck_assert_msg(podnet_set_frontends(fixture.network, owners, 3, &error) == 0, "%s",
+                  error.message);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 5),
+                     0);
+    tear_down(&fixture);
+}
+END_TEST
+
 START_TEST(the_previous_table_stays_until_the_new_agent_is_ready)
 {
     struct fixture fixture;
@@ -869,6 +886,7 @@ int main(void)
     tcase_add_test(tcase, a_port_can_be_limited_to_the_node_and_its_pods);
     tcase_add_test(tcase, external_backends_reply_through_the_node);
     tcase_add_test(tcase, an_address_moves_between_owners);
+    tcase_add_test(tcase, the_last_entry_of_an_owner_counts);
     tcase_add_test(tcase, the_previous_table_stays_until_the_new_agent_is_ready);
     tcase_add_test(tcase, removed_rules_are_restored);
     tcase_add_test(tcase, udp_clients_follow_backend_changes);
