@@ -23,6 +23,7 @@
 #include "network/podnet.h"
 #include "pipelines/step_files.h"
 #include "pods/configs.h"
+#include "pods/csi_volumes.h"
 #include "pods/pod_object.h"
 #include "pods/pods.h"
 #include "pods/secret_dir.h"
@@ -132,6 +133,7 @@ int containers_open(struct agent *agent, struct error *error)
         .on_memory_pressure = on_memory_pressure,
         .on_unusable = on_unusable,
         .prepare_devices = devices_prepare_restart,
+        .confirm_volumes = csi_volumes_confirm,
         .on_ingress_proxy = on_ingress_proxy,
     };
     const struct runtime_config config = {

@@ -13,6 +13,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
+#include "network/pod_network.h"
 #include "pods/csi_volumes.h"
 #include "shoal/features.h"
 #include "state/problems.h"
@@ -28,6 +29,7 @@
 
 struct csi_node {
     uv_timer_t timer;
+    char owner[PODNET_NAME_BYTES_MAX]; /* Does not depend on how the data directory is spelled. */
     json_t *absences; /* By the name of a driver in the CSINode: since when it is missing. */
     json_t *mounts;   /* What the core was last told: [size, is_network] by PersistentVolume. */
     json_t *warnings; /* By PVC: the failure of its expansion that was last reported. */
@@ -239,9 +241,10 @@ void csi_node_open(struct agent *agent, bool owns_kubelet_dir)
 {
     struct error error = ERROR_INIT;
     struct csi_node *node = agent->csi_node = MEM_NEW(struct csi_node);
+    network_name(agent->options->data_dir, node->owner);
     agent->csi = csi_open(&(struct csi_options){.loop = agent->loop,
                                                 .dir = CSI_KUBELET_DIR,
-                                                .owner = agent->options->data_dir,
+                                                .owner = node->owner,
                                                 .user = agent,
                                                 .on_register = on_csi_register,
                                                 .on_change = on_csi_change,

@@ -24,7 +24,7 @@ int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgro
         return -1;
     volume_fs_close_all(data_dir);
     docker_rules_remove(data_dir);
-    csi_purge(CSI_KUBELET_DIR, data_dir);
+    csi_purge(CSI_KUBELET_DIR, name);
     device_plugins_purge(DEVICE_PLUGINS_DIR);
     secret_dir_remove(run_dir);
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", run_dir);

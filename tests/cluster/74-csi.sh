@@ -91,7 +91,7 @@ spec:
   terminationGracePeriodSeconds: 0
   securityContext: {${4:-}}
   volumes: [{name: data, $3}]
-  containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '1000'], volumeMounts: [{name: data, mountPath: /data}]}]
+  containers: [{name: main, image: 'shoal.example/busybox:1', command: [sh, -c, 'sleep 1000; exit'], volumeMounts: [{name: data, mountPath: /data}]}]
 YAML
 }
 
@@ -152,6 +152,19 @@ csi_step_one_pod_at_a_time() {
     machine_exec m1 shoal delete pod second
 }
 
+# As when a FUSE server exits. The bare directory would swallow the data.
+csi_step_a_lost_mount_is_restored() {
+    csi_claim lost ReadWriteMany
+    csi_pod orphan m3 'persistentVolumeClaim: {claimName: lost}'
+    csi_await orphan
+    csi_exec orphan 'echo kept >/data/file'
+    machine_exec m3 sh -c "umount /var/lib/kubelet/pods/$(csi_get .metadata.uid pod orphan)/volumes/*/*/mount"
+    csi_exec orphan 'killall sleep' || true # The session ends with the container.
+    expect_soon_equal 60 "the restarts" 1 csi_get '.status.containerStatuses[0].restartCount' pod orphan
+    expect_soon_equal 60 "the volume of the new container" kept csi_exec orphan 'cat /data/file'
+    machine_exec m1 shoal delete pod orphan
+}
+
 csi_step_a_new_agent_unmounts() {
     machine_signal m2 agent KILL
     cluster_agent_start m2
@@ -205,6 +218,7 @@ case_a_csi_driver_provides_volumes() {
     csi_step_inline
     csi_step_shared
     csi_step_one_pod_at_a_time
+    csi_step_a_lost_mount_is_restored
     csi_step_a_new_agent_unmounts
     csi_step_expansion
     csi_step_failover

@@ -246,23 +246,50 @@ static bool has_external_volume(const struct runtime_pod *pod)
     return false;
 }
 
-static bool republish_pod(void *context, const struct runtime_pod *running)
+/* Does nothing if the pod's spec is no longer available. */
+static int publish_running(struct agent *agent, const struct runtime_pod *running, bool is_repeated,
+                           struct error *error)
 {
-    struct agent *agent = context;
-    struct error error = ERROR_INIT;
     buf_auto_t key = BUF_INIT;
     uint8_t uid[16];
-    struct podspec *podspec =
-        has_external_volume(running) ? pod_object_describe(agent, running) : NULL;
+    struct podspec *podspec = pod_object_describe(agent, running);
     if (podspec == NULL)
-        return true;
+        return 0;
     pod_id_parse(running->id, uid);
     buf_printf(&key, "%s/%s", running->namespace_name, running->name);
     const struct podspec_place place = {
         .uid = uid, .key = buf_text(&key), .node_name = agent->name, .host_ip = ""};
-    if (publish_all(agent, podspec, &place, true, &error) < 0)
-        agent_warn("pod %s: cannot publish again: %s", buf_text(&key), error.message);
+    const int result = publish_all(agent, podspec, &place, is_repeated, error);
     podspec_free(podspec);
+    return result;
+}
+
+int csi_volumes_confirm(void *user, const struct runtime_pod *pod, struct error *error)
+{
+    struct agent *agent = user;
+    for (size_t i = 0; i < pod->volumes_count; i++) {
+        const struct runtime_volume *volume = &pod->volumes[i];
+        if (!volume->is_external)
+            continue;
+        if (agent->csi == NULL)
+            return error_set(error, ERROR_UNAVAILABLE, "the agent is starting");
+        if (csi_confirm_mount(agent->csi, volume->host_path))
+            continue;
+        if (publish_running(agent, pod, false, error) < 0)
+            return -1;
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "volume %s is no longer mounted; if this lasts, delete the pod",
+                         volume->name);
+    }
+    return 0;
+}
+
+static bool republish_pod(void *context, const struct runtime_pod *running)
+{
+    struct error error = ERROR_INIT;
+    if (has_external_volume(running) && publish_running(context, running, true, &error) < 0)
+        agent_warn("pod %s/%s: cannot publish again: %s", running->namespace_name, running->name,
+                   error.message);
     return true;
 }
 

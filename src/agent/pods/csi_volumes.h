@@ -10,6 +10,9 @@ struct agent;
  * whenever that may have changed. Records an Event if something is wrong. */
 int csi_volumes_publish(struct agent *agent, struct podspec *podspec,
                         const struct podspec_place *place, struct error *error);
+/* The runtime's `confirm_volumes`. Fails while a volume is not mounted, and has its driver mount it
+ * again. `user` is the agent. */
+int csi_volumes_confirm(void *user, const struct runtime_pod *pod, struct error *error);
 /* Publishes the volumes of running pods again if their drivers ask for that. */
 void csi_volumes_republish(struct agent *agent);
 /* Expands the mounted volume of a PVC if that is due. Fails if a Secret is missing. */

@@ -54,6 +54,7 @@ struct csi_point {
     char *path;
     json_t *record; /* See records.h. */
     enum csi_point_state state;
+    bool is_plain; /* The driver has prepared it without mounting anything there. */
 };
 
 struct csi_mount {
@@ -61,6 +62,7 @@ struct csi_mount {
     struct csi_point target;
     json_t *request; /* NULL unless the volume is to be published. */
     bool is_needed;
+    bool is_lost; /* It was found unmounted, and has not been published since. */
     struct csi_retry retry;
 };
 
@@ -115,8 +117,8 @@ const json_t *csi_driver_find(const struct csi *csi, const char *name, struct er
 /* volumes.c */
 
 void csi_volumes_load(struct csi *csi);
-/* Sets `is_network` if the mount at `target` shows it. */
-void csi_volume_inspect(struct csi_volume *volume, const char *target);
+/* Returns true if there is a mount or a link at `point`. Sets `is_network` if that shows it. */
+bool csi_point_inspect(struct csi_volume *volume, const struct csi_point *point);
 /* Starts the operations that are due, and frees the mounts and volumes that are gone. */
 void csi_volumes_advance(struct csi *csi);
 void csi_volumes_free(struct csi *csi);

@@ -72,10 +72,14 @@ static struct csi_point *point_of(struct csi_volume *volume)
     return volume->operation->is_for_staging ? &volume->staging : &volume->mount->target;
 }
 
+static bool is_persistent(const struct csi_volume *volume)
+{
+    return field_text(volume->staging.record, CSI_RECORD_CLAIM)[0] != '\0';
+}
+
 static bool is_staged_by(const struct csi_volume *volume, const json_t *driver)
 {
-    return csi_driver_can(driver, CSI_CAN_STAGE) &&
-           field_text(volume->staging.record, CSI_RECORD_CLAIM)[0] != '\0';
+    return csi_driver_can(driver, CSI_CAN_STAGE) && is_persistent(volume);
 }
 
 /* ---- Finishing */
@@ -165,11 +169,26 @@ static void on_call_response(void *user, struct bytes message)
     (void)user, (void)message; /* It has nothing that matters. */
 }
 
+/* A driver may write the files of an inline volume directly, and may stage in its own way. */
+static int check_mount(struct csi_volume *volume, struct error *error)
+{
+    struct csi_point *point = point_of(volume);
+    const bool is_plain = !csi_point_inspect(volume, point);
+    if (is_plain && is_running(volume, PUBLISH) && is_persistent(volume))
+        return error_set(error, ERROR_IO,
+                         "the driver reported success, but nothing is mounted; check that its pod "
+                         "has mountPropagation: Bidirectional");
+    point->is_plain = is_plain;
+    return 0;
+}
+
 static void on_call_done(void *user, const struct error *error)
 {
     struct csi_volume *volume = user;
-    if (error == NULL && is_running(volume, PUBLISH))
-        csi_volume_inspect(volume, volume->mount->target.path);
+    struct error failure = ERROR_INIT;
+    if (error == NULL && volume->operation->success == CSI_POINT_MOUNTED &&
+        check_mount(volume, &failure) < 0)
+        error = &failure;
     finish_operation(volume, error);
 }
 
@@ -232,6 +251,7 @@ static void on_group_set(void *user, int errnum)
     csi_retry_note(volume->csi, &mount->retry, NULL);
     json_decref(mount->request);
     mount->request = NULL;
+    mount->is_lost = false;
 }
 
 static void start_set_group(struct csi_volume *volume, const json_t *driver)
@@ -268,6 +288,9 @@ static enum operation_kind next_for_mount(const struct csi_volume *volume,
         return NO_OPERATION;
     if (mount->target.state == CSI_POINT_ABSENT)
         return RECORD_TARGET;
+    /* Drivers count their mounts. An inline volume would be deleted by this. */
+    if (mount->is_lost && mount->target.state == CSI_POINT_RECORDED && is_persistent(volume))
+        return UNPUBLISH;
     if (is_staged_by(volume, driver) && volume->staging.state != CSI_POINT_MOUNTED)
         return volume->staging.state == CSI_POINT_ABSENT ? RECORD_STAGING : STAGE;
     return mount->target.state == CSI_POINT_MOUNTED ? SET_GROUP : PUBLISH;

@@ -2,8 +2,10 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <mntent.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -153,22 +155,21 @@ static bool is_network_type(const char *type)
     return string_has_prefix(type, "fuse.");
 }
 
-bool csi_is_network_mount(const char *table, const char *dir, const char *path)
+enum csi_mount_kind csi_mount_kind(const char *table, const char *path)
 {
-    char line[4096];
+    char line[4096], parent[PATH_MAX];
     struct mntent entry;
-    bool is_network = false;
-    FILE *mounts = setmntent(table, "re");
+    enum csi_mount_kind kind = CSI_MOUNT_NONE;
+    MEM_AUTO char *dir = directory_of(path);
+    FILE *mounts = realpath(dir, parent) != NULL ? setmntent(table, "re") : NULL;
     if (mounts == NULL)
-        return false;
-    /* `dir` may be a symbolic link. The last mount hides the others. */
-    while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
-        const char *rest = strstr(entry.mnt_dir, path + strlen(dir));
-        if (rest != NULL && strcmp(rest, path + strlen(dir)) == 0)
-            is_network = is_network_type(entry.mnt_type);
-    }
+        return kind;
+    while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) /* The last hides the others. */
+        if (string_has_prefix(entry.mnt_dir, parent) &&
+            strcmp(entry.mnt_dir + strlen(parent), path + strlen(dir)) == 0)
+            kind = is_network_type(entry.mnt_type) ? CSI_MOUNT_NETWORK : CSI_MOUNT_OTHER;
     (void)endmntent(mounts);
-    return is_network;
+    return kind == CSI_MOUNT_NONE && readlink(path, line, sizeof(line)) > 0 ? CSI_MOUNT_LINK : kind;
 }
 
 struct record_search {

@@ -35,9 +35,16 @@ int csi_record_write(const char *path, const char *text, struct error *error);
 /* Removes the mount point, the record, and the parents that become empty. A directory with contents
  * stays. Fails without a change if `path` is still mounted. */
 int csi_record_remove(const char *path, struct error *error);
-/* Returns true if a network or FUSE file system is mounted at `path`, which is below `dir`. `table`
- * is CSI_MOUNT_TABLE, except in tests. */
-bool csi_is_network_mount(const char *table, const char *dir, const char *path);
+
+enum csi_mount_kind {
+    CSI_MOUNT_NONE,
+    CSI_MOUNT_LINK,    /* Some drivers create a symbolic link instead of a mount. */
+    CSI_MOUNT_NETWORK, /* A network or FUSE file system. */
+    CSI_MOUNT_OTHER,
+};
+/* Returns what is at the mount point `path`. `table` is CSI_MOUNT_TABLE, except in tests. */
+enum csi_mount_kind csi_mount_kind(const char *table, const char *path);
+
 /* Visits the records of `owner`, those of target paths first. `record` is borrowed. */
 void csi_records_each(const char *dir, const char *owner,
                       void (*visit)(void *context, const char *path, json_t *record),

@@ -87,10 +87,12 @@ void csi_volumes_free(struct csi *csi)
         free_volume(LIST_FIRST(&csi->volumes));
 }
 
-void csi_volume_inspect(struct csi_volume *volume, const char *target)
+bool csi_point_inspect(struct csi_volume *volume, const struct csi_point *point)
 {
-    volume->is_network = volume->is_network ||
-                         csi_is_network_mount(CSI_MOUNT_TABLE, volume->csi->options.dir, target);
+    const enum csi_mount_kind kind = csi_mount_kind(CSI_MOUNT_TABLE, point->path);
+    if (kind == CSI_MOUNT_NETWORK && point != &volume->staging)
+        volume->is_network = true;
+    return kind != CSI_MOUNT_NONE;
 }
 
 static void load_point(void *context, const char *path, json_t *record)
@@ -100,8 +102,7 @@ static void load_point(void *context, const char *path, json_t *record)
                                   ? &add_target(volume, path, record)->target
                                   : &volume->staging;
     point->state = CSI_POINT_RECORDED;
-    if (point != &volume->staging)
-        csi_volume_inspect(volume, path);
+    (void)csi_point_inspect(volume, point);
 }
 
 void csi_volumes_load(struct csi *csi)
@@ -131,17 +132,33 @@ void csi_volumes_advance(struct csi *csi)
 /* ---- Publishing */
 
 /* Finds the mount at a target path, in any volume. O(mounts). */
-static struct csi_mount *find_target(const struct csi *csi, const json_t *request, struct buf *path)
+static struct csi_mount *find_mount_at(const struct csi *csi, const char *path)
 {
     struct csi_volume *volume;
     struct csi_mount *mount;
-    csi_target_path(csi->options.dir, field_text(request, "podUID"), field_text(request, "name"),
-                    path);
     LIST_FOREACH (volume, &csi->volumes, in_csi)
         LIST_FOREACH (mount, &volume->mounts, in_volume)
-            if (strcmp(mount->target.path, buf_text(path)) == 0)
+            if (strcmp(mount->target.path, path) == 0)
                 return mount;
     return NULL;
+}
+
+static struct csi_mount *find_target(const struct csi *csi, const json_t *request, struct buf *path)
+{
+    csi_target_path(csi->options.dir, field_text(request, "podUID"), field_text(request, "name"),
+                    path);
+    return find_mount_at(csi, buf_text(path));
+}
+
+/* Returns true if the mount is gone, as after a FUSE server exits. Its driver must then be called
+ * again, because whatever is written to the bare directory would stay on this node. */
+static bool note_loss(struct csi_point *point)
+{
+    if (point->is_plain || csi_mount_kind(CSI_MOUNT_TABLE, point->path) != CSI_MOUNT_NONE)
+        return false;
+    if (point->state == CSI_POINT_MOUNTED || point->state == CSI_POINT_READY)
+        point->state = CSI_POINT_RECORDED;
+    return true;
 }
 
 static bool is_mount_of(const struct csi_mount *mount, const json_t *record)
@@ -190,10 +207,21 @@ int csi_publish(struct csi *csi, const json_t *request, struct error *error)
         mount = add_target(volume, buf_text(&path), record);
     if (mount->target.state == CSI_POINT_READY)
         return 0;
-    if (mount->request == NULL)
+    if (mount->request == NULL) {
+        (void)note_loss(&volume->staging);
         csi_note_change(csi);
+    }
     replace_request(&mount->request, request);
     return explain_wait(volume, mount, error);
+}
+
+bool csi_confirm_mount(struct csi *csi, const char *path)
+{
+    struct csi_mount *mount = find_mount_at(csi, path);
+    if (mount == NULL || !mount->is_needed)
+        return false;
+    mount->is_lost = mount->is_lost || note_loss(&mount->target);
+    return !mount->is_lost;
 }
 
 void csi_republish(struct csi *csi, const json_t *request)
@@ -203,6 +231,7 @@ void csi_republish(struct csi *csi, const json_t *request)
     struct csi_mount *mount = find_target(csi, request, &path);
     if (mount == NULL || !mount->is_needed || !is_mount_of(mount, record))
         return;
+    (void)note_loss(&ensure_volume(csi, record)->staging);
     replace_request(&mount->request, request);
     csi_note_change(csi);
 }

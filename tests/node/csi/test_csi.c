@@ -1,6 +1,7 @@
-/* Tests the order of a driver's calls through failures and restarts. The driver here mounts
- * nothing; tests/cluster/74-csi.sh runs one that does, and checks the fields of the requests. */
+/* Tests the order of a driver's calls through failures and restarts. The driver here creates
+ * links; tests/cluster/74-csi.sh runs one that mounts, and checks the fields of the requests. */
 #include <check.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <stdio.h>
@@ -17,13 +18,17 @@
 #include "messages.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
+#include "model/encoding/protobuf_wire.h"
 #include "records.h"
+
+#define TARGET "pods/a/volumes/kubernetes.io~csi/pv/mount"
 
 #define RUN_UNTIL(condition)                                                                       \
     while (!(condition))                                                                           \
     (void)uv_run(&loop, UV_RUN_ONCE)
 
 static uv_loop_t loop;
+static uv_timer_t ticker; /* The loop may block after a timer has made a condition true. */
 static char dir[64];
 static struct csi *csi;
 static struct grpc_server *server;
@@ -33,6 +38,9 @@ static const char *failing; /* The method that fails, or "". */
 static const char *version;
 static int verdict; /* What the registrar was last told: 1, 0, or -1 if nothing. */
 static size_t failures_count;
+static bool is_idle;        /* NodePublishVolume does nothing. */
+static bool mounts_staging; /* NodeStageVolume mounts a tmpfs. */
+static char staging[256];
 
 static const char *path_of(const char *rest)
 {
@@ -47,6 +55,26 @@ static void put_nested(uint32_t outer, uint32_t inner, uint64_t value, struct bu
     model_protobuf_put_number(1, value, &leaf);
     model_protobuf_put_bytes(inner, bytes_of_buf(&leaf), &middle);
     model_protobuf_put_bytes(outer, bytes_of_buf(&middle), output);
+}
+
+static const char *read_string(struct bytes message, uint32_t number, char text[static 256])
+{
+    struct protobuf_record record = {.number = 0};
+    while (record.number != number)
+        ck_assert(model_protobuf_take_record(&message, &record));
+    (void)snprintf(text, 256, "%.*s", (int)record.bytes.size_bytes, record.bytes.data);
+    return text;
+}
+
+static void act(const char *name, struct bytes request)
+{
+    char target[256];
+    if (strcmp(name, "NodeStageVolume") == 0 && mounts_staging)
+        ck_assert_int_eq(mount("disk", read_string(request, 3, staging), "tmpfs", 0, NULL), 0);
+    if (strcmp(name, "NodePublishVolume") != 0 || is_idle)
+        return;
+    (void)rmdir(read_string(request, 4, target));
+    ck_assert(symlink("disk", target) == 0 || errno == EEXIST);
 }
 
 static int serve(void *user, const char *method, struct bytes request, struct buf *response,
@@ -67,6 +95,7 @@ static int serve(void *user, const char *method, struct bytes request, struct bu
         verdict = request.data[1];
     } else {
         buf_printf(&calls, "%.*s ", (int)(strlen(name) - strlen("NodeVolume")), name + 4);
+        act(name, request);
     }
     return strcmp(name, failing) == 0 ? error_set(error, ERROR_IO, "no disk") : 0;
 }
@@ -120,11 +149,17 @@ static void stop_driver(void)
     RUN_UNTIL(drivers_count() == 0);
 }
 
+static void on_tick(uv_timer_t *timer)
+{
+    (void)timer;
+}
+
 static void setup(void)
 {
     strcpy(dir, "/tmp/shoal-csi-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
     ck_assert_int_eq(uv_loop_init(&loop), 0);
+    ck_assert(uv_timer_init(&loop, &ticker) == 0 && uv_timer_start(&ticker, on_tick, 20, 20) == 0);
     calls = BUF_INIT;
     path = BUF_INIT;
     failing = "";
@@ -136,6 +171,7 @@ static void teardown(void)
 {
     csi_close(csi);
     grpc_server_close(server);
+    uv_close((uv_handle_t *)&ticker, NULL);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     (void)dirtree_remove(AT_FDCWD, dir);
@@ -172,6 +208,17 @@ static void expect_calls(const char *expected)
 static void mount_for(const char *pod)
 {
     RUN_UNTIL(publish(pod)[0] == '\0');
+}
+
+/* Leaves the bare directory at the target path of pod "a". */
+static void lose_mount(void)
+{
+    ck_assert(unlink(path_of(TARGET)) == 0 && mkdir(path_of(TARGET), 0700) == 0);
+}
+
+static void isolate_mounts(void)
+{
+    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
 }
 
 static void unmount_all(void)
@@ -291,12 +338,59 @@ START_TEST(mounts_survive_a_restart)
 }
 END_TEST
 
-START_TEST(files_at_a_mount_point_are_never_deleted)
+START_TEST(a_lost_mount_is_published_again)
 {
-    static const char kept[] = "pods/a/volumes/kubernetes.io~csi/pv/mount/data";
     start_driver();
     mount_for("a");
-    ck_assert_int_eq(mkdir(path_of("pods/a/volumes/kubernetes.io~csi/pv/mount"), 0700), 0);
+    ck_assert(csi_confirm_mount(csi, path_of(TARGET)));
+    lose_mount();
+    if (_i == 1)
+        start_node("me");
+    ck_assert(!csi_confirm_mount(csi, path_of(TARGET)));
+    failing = "NodePublishVolume"; /* The link is back, but the driver is not done. */
+    RUN_UNTIL(strstr(publish("a"), "no disk") != NULL);
+    ck_assert(!csi_confirm_mount(csi, path_of(TARGET)));
+    failing = "";
+    mount_for("a");
+    expect_calls(_i == 0 ? "Stage Publish Unpublish Publish Unpublish Publish "
+                         : "Stage Publish Unpublish Stage Publish Unpublish Publish ");
+    ck_assert(csi_confirm_mount(csi, path_of(TARGET)));
+    ck_assert(!csi_confirm_mount(csi, path_of("pods/b/volumes/kubernetes.io~csi/pv/mount")));
+}
+END_TEST
+
+START_TEST(a_lost_staging_mount_is_not_published)
+{
+    isolate_mounts();
+    mounts_staging = true;
+    start_driver();
+    mount_for("a");
+    mount_for("b");
+    ck_assert_int_eq(umount(staging), 0);
+    mount_for("c");
+    expect_calls("Stage Publish Publish Stage Publish ");
+    csi_purge(dir, "me");
+}
+END_TEST
+
+START_TEST(only_an_inline_volume_may_be_a_plain_directory)
+{
+    json_auto_t *request = request_of("a");
+    is_idle = true;
+    start_driver();
+    RUN_UNTIL(strstr(publish("b"), "nothing is mounted") != NULL);
+    (void)json_object_set_new(request, "claim", json_string(""));
+    RUN_UNTIL(csi_publish(csi, request, &ERROR_INIT) == 0);
+    ck_assert(csi_confirm_mount(csi, path_of(TARGET)));
+}
+END_TEST
+
+START_TEST(files_at_a_mount_point_are_never_deleted)
+{
+    static const char kept[] = TARGET "/data";
+    start_driver();
+    mount_for("a");
+    lose_mount();
     ck_assert_int_eq(mkdir(path_of(kept), 0700), 0);
     unmount_all();
     ck_assert_int_eq(access(path_of(kept), F_OK), 0);
@@ -305,12 +399,11 @@ END_TEST
 
 START_TEST(a_mount_that_the_driver_leaves_is_kept_until_a_purge)
 {
-    static const char target[] = "pods/a/volumes/kubernetes.io~csi/pv/mount";
-    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    isolate_mounts();
     start_driver();
     mount_for("a");
-    ck_assert_int_eq(mkdir(path_of(target), 0700), 0);
-    ck_assert_int_eq(mount("disk", path_of(target), "tmpfs", 0, NULL), 0);
+    lose_mount();
+    ck_assert_int_eq(mount("disk", path_of(TARGET), "tmpfs", 0, NULL), 0);
     retain("{}");
     RUN_UNTIL(has_problem("the driver has left"));
     expect_calls("Stage Publish Unpublish ");
@@ -322,13 +415,12 @@ END_TEST
 
 START_TEST(a_file_system_that_refuses_fs_group_is_still_usable)
 {
-    static const char target[] = "pods/a/volumes/kubernetes.io~csi/pv/mount";
     json_auto_t *request = request_of("a");
-    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    isolate_mounts();
     start_driver();
     mount_for("a");
-    ck_assert_int_eq(mkdir(path_of(target), 0700), 0);
-    ck_assert_int_eq(mount("disk", path_of(target), "tmpfs", MS_RDONLY, NULL), 0);
+    lose_mount();
+    ck_assert_int_eq(mount("disk", path_of(TARGET), "tmpfs", MS_RDONLY, NULL), 0);
     (void)json_object_update_new(request,
                                  json_pack("{s:i, s:s}", "fsGroup", 77, "fsGroupPolicy", "File"));
     csi_republish(csi, request);
@@ -364,11 +456,11 @@ START_TEST(only_known_types_count_as_network_file_systems)
     static const char *const types[] = {"nfs4", "fuse.rclone", "fuseblk", "ext4", "btrfs"};
     FILE *table = fopen(path_of("mounts"), "we");
     ck_assert_ptr_nonnull(table);
-    (void)fprintf(table, "a /real/pods/a/mount nfs rw 0 0\nb /real/pods/a/mount %s rw 0 0\n",
-                  types[_i]);
+    (void)fprintf(table, "a %s/pods/a nfs rw 0 0\nb %s/pods/a %s rw 0 0\n", dir, dir, types[_i]);
     (void)fclose(table);
-    ck_assert(csi_is_network_mount(path_of("mounts"), "/link", "/link/pods/a/mount") == (_i < 2));
-    ck_assert(!csi_is_network_mount(path_of("mounts"), "/link", "/link/pods/b/mount"));
+    ck_assert(chdir(dir) == 0 && symlink("pods", "link") == 0);
+    ck_assert(csi_mount_kind("mounts", "link/a") == (_i < 2 ? CSI_MOUNT_NETWORK : CSI_MOUNT_OTHER));
+    ck_assert(csi_mount_kind("mounts", "link/b") == CSI_MOUNT_NONE);
 }
 END_TEST
 
@@ -405,7 +497,10 @@ int main(void)
     tcase_add_test(tcase, a_volume_is_not_unstaged_while_it_is_published);
     tcase_add_test(tcase, mounts_survive_a_restart);
     tcase_add_test(tcase, files_at_a_mount_point_are_never_deleted);
+    tcase_add_loop_test(tcase, a_lost_mount_is_published_again, 0, 2);
+    tcase_add_test(tcase, only_an_inline_volume_may_be_a_plain_directory);
     if (geteuid() == 0) {
+        tcase_add_test(tcase, a_lost_staging_mount_is_not_published);
         tcase_add_test(tcase, a_mount_that_the_driver_leaves_is_kept_until_a_purge);
         tcase_add_test(tcase, a_file_system_that_refuses_fs_group_is_still_usable);
     }

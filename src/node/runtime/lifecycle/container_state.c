@@ -8,7 +8,7 @@
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
 
-#define DEVICES_POLL_MS 200
+#define CALLER_POLL_MS 200
 
 static void on_timer(void *user);
 
@@ -69,22 +69,31 @@ static void wait_and_retry(struct managed_container *container, const char *reas
     deadline_set(&runtime_of(container)->deadlines, &container->timer, delay_ms);
 }
 
-/* Returns false if the container must wait for its devices before it restarts. */
-static bool has_prepared_devices(struct managed_container *container)
+static int ask_caller(struct managed_container *container, struct error *error)
 {
     const struct runtime_callbacks *callbacks = &runtime_of(container)->callbacks;
-    struct error error = ERROR_INIT;
+    const struct runtime_pod *spec = &container->pod->spec;
+    if (callbacks->confirm_volumes != NULL &&
+        callbacks->confirm_volumes(callbacks->user, spec, error) < 0)
+        return -1;
     if (!container_record(container)->has_last ||
         container_spec(container)->allocated_devices_count == 0 ||
-        callbacks->prepare_devices == NULL ||
-        callbacks->prepare_devices(callbacks->user, &container->pod->spec, container->index,
-                                   &error) == 0)
+        callbacks->prepare_devices == NULL)
+        return 0;
+    return callbacks->prepare_devices(callbacks->user, spec, container->index, error);
+}
+
+/* Returns false if the container must wait for its volumes or devices. */
+static bool may_launch(struct managed_container *container)
+{
+    struct error error = ERROR_INIT;
+    if (ask_caller(container, &error) == 0)
         return true;
     if (container->stage == CONTAINER_FINISH)
         job_save_record(container->pod, container);
     if (container->stage != CONTAINER_BACKOFF || strcmp(container->message, error.message) != 0)
         managed_pod_mark_dirty(container->pod);
-    wait_and_retry(container, "ContainerCreating", error.message, DEVICES_POLL_MS);
+    wait_and_retry(container, "ContainerCreating", error.message, CALLER_POLL_MS);
     return false;
 }
 
@@ -92,7 +101,7 @@ void container_start(struct managed_container *container)
 {
     struct container_record *record = container_record(container);
     ASSERT(container->pod->stage == POD_UP);
-    if (!has_prepared_devices(container))
+    if (!may_launch(container))
         return;
     if (record->begun) {
         record->attempt++;

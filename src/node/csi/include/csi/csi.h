@@ -66,6 +66,9 @@ bool csi_targets_share_name(const char *a, const char *b);
 /* Returns 0 if the volume is mounted for the pod. Otherwise starts that, and fails; repeat the call
  * after `on_change`. The code is ERROR_UNAVAILABLE unless something is wrong. Copies `request`. */
 int csi_publish(struct csi *csi, const json_t *request, struct error *error);
+/* Returns true if the volume at this target path is still mounted. Otherwise it is false until
+ * `csi_publish` has mounted the volume again. Reads the mount table. */
+bool csi_confirm_mount(struct csi *csi, const char *path);
 /* Repeats NodePublishVolume for a volume that the pod has mounted. Copies `request`. */
 void csi_republish(struct csi *csi, const json_t *request);
 /* Grows a mounted volume, if its driver has to. Needs no members of `request` that describe a pod.

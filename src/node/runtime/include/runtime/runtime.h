@@ -119,6 +119,8 @@ struct runtime_callbacks {
      * waits with that message, and the call is repeated. Optional. */
     int (*prepare_devices)(void *user, const struct runtime_pod *pod, size_t container_index,
                            struct error *error);
+    /* Likewise before any container starts or restarts, for the pod's external volumes. */
+    int (*confirm_volumes)(void *user, const struct runtime_pod *pod, struct error *error);
 };
 
 /* Locks the data directory, connects to an existing shim and loads the stored pods. Cgroups and a
