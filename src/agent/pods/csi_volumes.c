@@ -406,6 +406,7 @@ static void estimate_volume(void *context, const struct csi_volume_state *volume
 uint64_t csi_volumes_unmount_ms(struct agent *agent)
 {
     struct unmount_estimate estimate = {.agent = agent};
+    csi_volumes_release(agent); /* A pod stops being active some time before that is reported. */
     runtime_each_active_pod(agent->runtime, estimate_pod, &estimate);
     csi_each_volume(agent->csi, estimate_volume, &estimate);
     return estimate.time_ms;
