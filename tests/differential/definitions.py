@@ -1,6 +1,6 @@
 """Installs the definitions of the custom resources in the samples, and tests CustomResourceDefinitions themselves."""
 from client import APPLY_PATCH, MERGE_PATCH, PROTOBUF
-from documents import merged
+from documents import collection_of, definition_of, merged, object_of
 from scenario import TABLE, Scenario
 
 RESOURCE = "customresourcedefinitions.v1.apiextensions.k8s.io"
@@ -15,14 +15,16 @@ def await_established(client, name):
 
 
 def install(client, samples):
-    for spec in (sample["definition"] for sample in samples.values() if "definition" in sample):
-        name = f"{spec['names']['plural']}.{spec['group']}"
-        client.call("POST", COLLECTION, {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-                                         "metadata": {"name": name}, "spec": spec})
-        await_established(client, name)
+    for sample in (sample for sample in samples.values() if "definition" in sample):
+        spec, definition = sample["definition"], definition_of(sample)
+        client.call("POST", COLLECTION, definition)
+        await_established(client, definition["metadata"]["name"])
         for version in spec["versions"]:
             client.wait(f"/apis/{spec['group']}/{version['name']}", lambda response, plural=spec["names"]["plural"]:
                         plural in [entry["name"] for entry in (response["body"] or {}).get("resources", [])])
+        if "fixture" in sample:
+            created = client.call("POST", collection_of(sample), object_of(sample, sample["fixture"]))
+            assert created["code"] in (201, 409), created
 
 
 def without_common_fields(schema):

@@ -36,7 +36,8 @@ DIALECTS = {module.NAME: module for module in (openapi, patches, watches)}
 # The scenarios of the extension mechanisms, by a pattern for their names. Each area has a figure of its own.
 AREAS = {"custom resources": r"customresourcedefinitions\..*|.*\.example\.com", "conversion": "conversion",
          "webhooks": r"admission|\w+webhookconfigurations\..*", "policies": r"cel-policies|validatingadmissionpolic.*",
-         "aggregation": r"apiservices\..*", "CEL rules": "cel-rules|cel-expressions"}
+         "aggregation": r"apiservices\..*", "CEL rules": "cel-rules|cel-expressions",
+         "Gateway API": r".*\.gateway\.networking\.k8s\.io"}
 
 
 def read_samples():
@@ -79,6 +80,7 @@ def record_reference(arguments, schema, resources, samples, names):
     recordings = Recordings(arguments.recordings)
     inputs = {name: [samples[name], sorted(resources[name].subresources)] if name in resources else None for name in names}
     inputs.update({name: (HERE / f"{name}.py").read_text(encoding="utf-8") for name in (admission.NAME, conversion.NAME)})
+    inputs["discovery"] = [sample.get("definition") for sample in samples.values()]
     inputs.update({name: expressions.inputs(name, samples) for name in expressions.SCENARIOS})
     inputs.update({name: [pathlib.Path(module.__file__).read_text(encoding="utf-8"), sorted(resources)]
                    for name, module in DIALECTS.items()})
@@ -99,7 +101,8 @@ def judge(ours, theirs, samples, is_complete, shows_all):
     patterns = known.read(HERE / "known-differences.txt")
     counts, differing, differing_elsewhere = collections.Counter(), set(), set()
     for name in ours:
-        for difference in compare.differences(name, ours[name], theirs[name], "settled" in samples.get(name, {})):
+        has_controller = not samples.get(name, {}).keys().isdisjoint({"settled", "settled_in_shoal"})
+        for difference in compare.differences(name, ours[name], theirs[name], has_controller):
             pattern = known.find(patterns, difference.name)
             kind = pattern.kind if pattern else "new"
             counts[kind] += 1

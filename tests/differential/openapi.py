@@ -1,6 +1,7 @@
 """The OpenAPI definitions of the built-in kinds: their names, the types of their fields, and how their lists merge."""
 NAME = "openapi"
 IDENTITY = "x-kubernetes-group-version-kind"
+CUSTOM_GROUPS = ("example.com/", "gateway.networking.k8s.io/")
 MERGE_RULES = ("x-kubernetes-patch-strategy", "x-kubernetes-patch-merge-key")
 
 
@@ -40,7 +41,7 @@ def describe(prefix, schemas, kinds):
 
 def transcript(client, resources):
     listed = [resource for resource in resources.values()
-              if "list" in resource.entry["verbs"] and "example.com" not in resource.api_version]
+              if "list" in resource.entry["verbs"] and not resource.api_version.startswith(CUSTOM_GROUPS)]
     kinds = {(resource.api_version, resource.entry["kind"] + suffix) for resource in listed for suffix in ("", "List")}
     steps = describe("v2", client.get("/openapi/v2")["body"]["definitions"], kinds)
     for api_version in sorted({resource.api_version for resource in listed}):

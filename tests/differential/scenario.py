@@ -52,9 +52,10 @@ class Scenario:
 
     def settle(self, path):
         """Waits until the controllers have seen the object, so that it contains the sample's `settled` text."""
-        def is_settled(response):
-            return response["code"] != 200 or self.sample.get("settled", "") in json.dumps(response["body"])
-        return self.client.wait(path, is_settled)
+        text = self.sample.get("settled", "")
+        if "settled_in_shoal" in self.sample and self.client.get("/apis/shoal.dev")["code"] == 200:
+            text = self.sample["settled_in_shoal"]
+        return self.client.wait(path, lambda response: response["code"] != 200 or text in json.dumps(response["body"]))
 
     def await_deletion(self, name, path):
         self.steps[name] = {"code": self.client.wait(path, lambda response: response["code"] == 404)["code"]}

@@ -37,7 +37,8 @@
 /* The name of a CSI driver. */
 #define MODEL_FIELD_DRIVER(name_) \
     {.name = (name_), .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, \
-     .required = true, .bytes_max = 63}
+     .required = true, .bytes_max = 63, \
+     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED), MODEL_AS(INVALID))}
 
 /* Fields of a workload's spec. */
 #define MODEL_FIELD_REPLICAS \

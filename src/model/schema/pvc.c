@@ -140,6 +140,8 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                         MODEL_CAUSES(MODEL_AT("resources[storage]", REQUIRED, NULL)),
                         MODEL_CAUSES(MODEL_AT("resources[storage]", INVALID, NULL)));
     model_check_ratcheted_format(checker, object, "storageClassName", MODEL_FORMAT_SUBDOMAIN, path);
+    model_check_ratcheted_format(checker, object, "volumeAttributesClassName",
+                                 MODEL_FORMAT_SUBDOMAIN, path);
     check_sources(checker, object, path);
 }
 

@@ -24,6 +24,10 @@ static const struct model_schema_object schema_condition = {"Condition", conditi
 static const struct model_schema_field balancer_fields[] = {{.name = "ingress"}};
 static const struct model_schema_object schema_balancer = {"LoadBalancerStatus", balancer_fields,
                                                            MODEL_COUNT(balancer_fields), NULL};
+static const struct model_schema_field error_fields[] = {
+    {.name = "time"}, {.name = "message"}, {.name = "errorCode"}};
+static const struct model_schema_object schema_error = {"VolumeError", error_fields,
+                                                        MODEL_COUNT(error_fields), NULL};
 static const struct model_schema_field status_fields[] = {
     {.name = "conditions",
      .type = MODEL_TYPE_OBJECT,
@@ -35,6 +39,8 @@ static const struct model_schema_field status_fields[] = {
     {.name = "allocatedResources", .type = MODEL_TYPE_QUANTITY, .shape = MODEL_SHAPE_MAP},
     {.name = "allocatedResourceStatuses", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
     {.name = "attachmentMetadata", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
+    {.name = "attachError", .type = MODEL_TYPE_OBJECT, .object = &schema_error},
+    {.name = "detachError", .type = MODEL_TYPE_OBJECT, .object = &schema_error},
     {.name = "disruptedPods", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
     {.name = "loadBalancer", .type = MODEL_TYPE_OBJECT, .object = &schema_balancer},
 };

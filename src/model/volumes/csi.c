@@ -100,10 +100,23 @@ bool model_csi_is_external(const json_t *source)
     return !model_csi_is_source(source);
 }
 
+/* Unlike the other references in a pod, this one must have a valid name. */
+static void check_csi_secret(struct model_checker *checker, const json_t *secret,
+                             const struct model_path *path)
+{
+    if (secret != NULL && json_object_get(secret, "name") == NULL)
+        model_check_ratcheted(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_REQUIRED,
+                              "is required");
+    model_check_ratcheted_format(checker, secret, "name", MODEL_FORMAT_SUBDOMAIN, path);
+}
+
 static void check_csi(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    if (model_csi_is_external(object))
+    if (model_csi_is_external(object)) {
+        check_csi_secret(checker, json_object_get(object, "nodePublishSecretRef"),
+                         MODEL_PATH_KEY(path, "nodePublishSecretRef"));
         return;
+    }
     if (json_object_get(object, "fsType") != NULL)
         model_check_warn(checker, MODEL_PATH_KEY(path, "fsType"),
                          "ignored: the volume is a directory");
@@ -123,7 +136,7 @@ static const struct model_schema_field csi[] = {
      .type = MODEL_TYPE_STRING,
      .shape = MODEL_SHAPE_MAP,
      .bytes_max = ATTRIBUTE_BYTES_MAX},
-    {.name = "nodePublishSecretRef", MODEL_OBJECT(model_schema_local_reference)},
+    {.name = "nodePublishSecretRef", MODEL_OBJECT(model_schema_local_reference), .keep_zero = true},
 };
 
 const struct model_schema_object model_schema_csi = {"CSIVolumeSource", csi, MODEL_COUNT(csi),

@@ -25,6 +25,8 @@ services:
     shared-address:
       metadata: {annotations: {metallb.io/allow-shared-ip: a}}
       spec: {type: LoadBalancer, ports: [{port: 8081}]}
+    metallb-address: {metadata: {annotations: {metallb.io/loadBalancerIPs: 192.0.2.20}}, spec: {type: LoadBalancer, ports: [{port: 8081}]}}
+    kube-vip-address: {metadata: {annotations: {kube-vip.io/loadbalancerIPs: 192.0.2.20}}, spec: {type: LoadBalancer, ports: [{port: 8081}]}}
     foreign-address: {spec: {clusterIP: 192.0.2.1}}
     full:
       spec:

@@ -27,8 +27,10 @@ persistentvolumeclaims:
   updates:
     access-modes: {spec: {accessModes: [ReadWriteMany]}}
     smaller: {spec: {resources: {requests: {storage: 1Mi}}}}
-  mutate: [full]
+  mutate: [full, csi]
   variants:
+    csi: {spec: {volumeAttributesClassName: a}}
+    snapshot: {spec: {dataSource: {apiGroup: snapshot.storage.k8s.io, kind: VolumeSnapshot, name: a}}}
     full:
       spec:
         storageClassName: a
@@ -48,7 +50,7 @@ persistentvolumes:
   change: {spec: {capacity: {storage: 2Gi}}}
   updates:
     source: {spec: {nfs: {path: /b}}}
-  mutate: [full]
+  mutate: [full, csi]
   variants:
     csi:
       spec:
@@ -78,9 +80,13 @@ storageclasses.v1.storage.k8s.io:
   change: {allowVolumeExpansion: true}
   updates:
     reclaim-policy: {reclaimPolicy: Retain}
-  mutate: [full]
+  mutate: [full, csi]
   variants:
-    csi: {provisioner: a.example.com, parameters: {a: b}, mountOptions: [noatime]}
+    csi:
+      provisioner: a.example.com
+      parameters: {a: b}
+      mountOptions: [noatime]
+      allowedTopologies: [{matchLabelExpressions: [{key: a, values: [b]}]}]
     full: {provisioner: example.com/a, reclaimPolicy: Retain, volumeBindingMode: WaitForFirstConsumer, parameters: {a: b}}
 
 csidrivers.v1.storage.k8s.io:
@@ -95,6 +101,8 @@ csidrivers.v1.storage.k8s.io:
     full:
       spec:
         attachRequired: false
+        podInfoOnMount: true
+        storageCapacity: true
         volumeLifecycleModes: [Ephemeral]
         fsGroupPolicy: File
         tokenRequests: [{audience: a, expirationSeconds: 600}]
@@ -104,8 +112,11 @@ csidrivers.v1.storage.k8s.io:
 csinodes.v1.storage.k8s.io:
   object: {spec: {drivers: [{name: a.example.com, nodeID: a, topologyKeys: [a]}]}}
   change: {metadata: {annotations: {a: b}}}
+  updates:
+    node-id: {spec: {drivers: [{name: a.example.com, nodeID: b, topologyKeys: [a]}]}}
+  mutate: [full]
   variants:
-    no-id: {spec: {drivers: [{name: a.example.com}]}}
+    same-name: {spec: {drivers: [{name: a.example.com, nodeID: a}, {name: a.example.com, nodeID: b}]}}
     full: {spec: {drivers: [{name: a.example.com, nodeID: a, topologyKeys: [example.com/a], allocatable: {count: 0}}]}}
 
 csistoragecapacities.v1.storage.k8s.io:
@@ -117,25 +128,28 @@ csistoragecapacities.v1.storage.k8s.io:
   mutate: [full]
   variants:
     everywhere: {nodeTopology: {}}
-    full: {storageClassName: a, nodeTopology: {matchLabels: {a: b}}, maximumVolumeSize: 1Mi}
+    full: {storageClassName: a, nodeTopology: {matchLabels: {a: b}}, capacity: 1Gi, maximumVolumeSize: 1Mi}
 
 volumeattachments.v1.storage.k8s.io:
-  object: {spec: {attacher: a.example.com, nodeName: a, source: {persistentVolumeName: a}}}
+  object: &attachment {spec: {attacher: a.example.com, nodeName: a, source: {persistentVolumeName: a}}}
   change: {metadata: {annotations: {a: b}}}
-  status: {attached: true, attachmentMetadata: {a: b}}
+  status:
+    attached: true
+    attachmentMetadata: {a: b}
+    attachError: &error {time: "2024-01-01T00:00:00Z", message: a}
+    detachError: *error
   updates:
     node: {spec: {nodeName: b}}
+  mutate: [full]
   variants:
-    no-source: {spec: {source: null}}
-    no-node: {spec: {nodeName: null}}
-    no-attacher: {spec: {attacher: null}}
+    full: *attachment
 
 volumeattributesclasses.v1.storage.k8s.io:
-  object: {driverName: a.example.com, parameters: {a: b}}
+  object: &class {driverName: a.example.com, parameters: {a: b}}
   change: {metadata: {annotations: {a: b}}}
   updates:
     driver: {driverName: b.example.com}
     parameters: {parameters: {a: c}}
+  mutate: [full]
   variants:
-    no-parameters: {parameters: null}
-    no-driver: {driverName: null}
+    full: *class

@@ -10,7 +10,7 @@ pods:
   updates:
     hostname: {spec: {hostname: other}}
     node-selector: {spec: {nodeSelector: {other: label}}}
-  mutate: [container, probes, security, scheduling, volumes, network, sizes, confinement]
+  mutate: [container, probes, security, scheduling, volumes, network, sizes, confinement, csi]
   variants:
     no-containers: {spec: {containers: []}}
     same-names: {spec: {containers: [{name: a, image: "a:1"}, {name: a, image: "a:1"}]}}
@@ -60,6 +60,13 @@ pods:
         restartPolicy: Never
         containers: [{name: main, image: "a:1", resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}]
     apparmor-without-container: {metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/absent: unconfined}}}
+    apparmor-annotation: {metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/main: localhost/a}}}
+    csi:
+      spec:
+        automountServiceAccountToken: false
+        volumes:
+        - name: a
+          csi: {driver: a.example.com, readOnly: true, fsType: ext4, volumeAttributes: {a: b}, nodePublishSecretRef: {name: a}}
     sizes:
       spec:
         automountServiceAccountToken: false

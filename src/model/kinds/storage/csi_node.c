@@ -1,4 +1,5 @@
 /* storage.k8s.io/v1 CSINode: the CSI drivers that have registered on the node of the same name. */
+#include "base/json_foreach.h"
 #include "kinds/common.h"
 
 static const struct model_schema_field resources[] = {
@@ -14,7 +15,8 @@ static const struct model_schema_field driver[] = {
      .type = MODEL_TYPE_STRING,
      .shape = MODEL_SHAPE_LIST,
      .format = MODEL_FORMAT_QUALIFIED,
-     .items_max = 16},
+     .items_max = 16,
+     .if_invalid = MODEL_CAUSES(MODEL_AT("", INVALID, NULL))},
     {.name = "allocatable", MODEL_OBJECT(schema_resources)},
 };
 static const struct model_schema_object schema_driver = {"CSINodeDriver", driver,
@@ -44,6 +46,19 @@ static const struct model_schema_field fields[] = {
 };
 static const struct model_schema_object schema = {"CSINode", fields, MODEL_COUNT(fields), NULL};
 
+/* An attacher looks up the node's ID when it detaches a volume. */
+static void check_update(struct model_checker *checker, json_t *before, json_t *after)
+{
+    JSON_ARRAY_FOREACH (old, field_at(before, "spec.drivers")) {
+        const json_t *new =
+            field_find(field_at(after, "spec.drivers"), "name", field_text(old, "name"));
+        if (new != NULL && !json_equal(old, new))
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec.drivers"),
+                               MODEL_REASON_INVALID,
+                               "field is immutable; remove the driver's entry and add it again");
+    }
+}
+
 static void fill_drivers(const json_t *object, struct model_cell *cell)
 {
     buf_printf(&cell->text, "%zu", json_array_size(field_at(object, "spec.drivers")));
@@ -62,6 +77,7 @@ const struct model_kind_info model_kind_csinode = {
     .singular = "csinode",
     .writable = true,
     .affects_placement = true,
+    .check_update = check_update,
     .schema = &schema,
     MODEL_LIST(columns),
 };

@@ -75,6 +75,12 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                      MODEL_AT("capacity", NOT_SUPPORTED, "must have the resource storage")),
         MODEL_CAUSES(MODEL_AT("capacity[storage]", INVALID, NULL)));
     model_check_ratcheted_format(checker, object, "storageClassName", MODEL_FORMAT_SUBDOMAIN, path);
+    model_check_ratcheted_format(checker, object, "volumeAttributesClassName",
+                                 MODEL_FORMAT_SUBDOMAIN, path);
+    if (json_object_get(object, "volumeAttributesClassName") != NULL &&
+        json_object_get(object, "csi") == NULL)
+        model_check_ratcheted(checker, MODEL_PATH_KEY(path, "csi"), MODEL_REASON_REQUIRED,
+                              "is required for a volume with a volumeAttributesClassName");
     if (sources_count != 1)
         model_check_report(checker, path, MODEL_REASON_REQUIRED,
                            "must have exactly one source: csi, hostPath, local or nfs");

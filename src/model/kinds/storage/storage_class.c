@@ -30,7 +30,11 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
 }
 
 static const struct model_schema_field topology_label[] = {
-    {.name = "key", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED, .required = true},
+    {.name = "key",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_QUALIFIED,
+     .required = true,
+     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
     {.name = "values",
      .type = MODEL_TYPE_STRING,
      .shape = MODEL_SHAPE_LIST,
@@ -40,6 +44,14 @@ static const struct model_schema_field topology_label[] = {
 static const struct model_schema_object schema_topology_label = {
     "TopologySelectorLabelRequirement", topology_label, MODEL_COUNT(topology_label), NULL};
 
+static void check_topology(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
+{
+    if (json_object_get(object, "matchLabelExpressions") == NULL)
+        model_check_ratcheted(checker, MODEL_PATH_KEY(path, "matchLabelExpressions"),
+                              MODEL_REASON_REQUIRED, "is required");
+}
+
 static const struct model_schema_field topology[] = {
     {.name = "matchLabelExpressions",
      MODEL_OBJECT(schema_topology_label),
@@ -47,7 +59,7 @@ static const struct model_schema_field topology[] = {
      .items_max = 16},
 };
 static const struct model_schema_object schema_topology = {"TopologySelectorTerm", topology,
-                                                           MODEL_COUNT(topology), NULL};
+                                                           MODEL_COUNT(topology), check_topology};
 
 static const struct model_schema_field fields[] = {
     MODEL_FIELDS_BEGIN,

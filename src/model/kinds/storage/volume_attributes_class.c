@@ -4,7 +4,11 @@
 
 static const struct model_schema_field fields[] = {
     MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_DRIVER("driverName"),
+    {.name = "driverName",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_SUBDOMAIN,
+     .required = true,
+     .bytes_max = 63},
     {.name = "parameters", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP, .required = true},
 };
 static const struct model_schema_object schema = {"VolumeAttributesClass", fields,
