@@ -13,6 +13,7 @@
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "client.h"
+#include "model/decode/gateway.h"
 #include "server/route.h"
 
 static const struct route *route_at(size_t index)
@@ -200,6 +201,10 @@ struct resource {
     bool namespaced;
 };
 
+#define GATEWAY_API "/apis/" MODEL_GATEWAY_GROUP "/v1"
+/* The ClusterRole of docs/how-to/gateway-api.md is aggregated into `edit`. */
+static bool edits_routes;
+
 static bool is_among(const char *word, const char *words)
 {
     char text[100];
@@ -218,6 +223,10 @@ static bool may_use(const struct role *role, const char *method, const struct re
         return true;
     if (role->namespace_name[0] != '\0' && strcmp(role->namespace_name, in) != 0)
         return false;
+    /* Within a namespace, the wildcard of cluster-admin includes no custom resource. */
+    if (strcmp(resource->prefix, GATEWAY_API) == 0)
+        return edits_routes && role->level >= EDIT && role->letter != 's' && resource->namespaced &&
+               resource->subresource[0] == '\0';
     if (is_among(resource->plural, " acmeaccounts acmeorders widgets gadgets "))
         return false;
     if (!writes && resource->namespaced && strcmp(resource->subresource, "proxy") == 0)
@@ -404,6 +413,7 @@ static void begin(int cell)
     role = &roles[cell / 2];
     listener = cell % 2 == 0 ? RIG_GUARDED : RIG_PEER;
     identity = BUF_INIT;
+    edits_routes = false;
     rig_init(&rig);
     rig.host.images.blob_open = no_blob;
     rig.host.volumes.open = no_volume;
@@ -627,6 +637,53 @@ START_TEST(no_role_includes_a_custom_resource)
 }
 END_TEST
 
+static void define(const struct model_kind_info *kind)
+{
+    buf_auto_t text = BUF_INIT;
+    buf_printf(&text,
+               "{\"metadata\":{\"name\":\"%s.%s\",\"annotations\":{\"api-approved.kubernetes.io\":"
+               "\"unapproved\"}},\"spec\":{\"group\":\"%s\",\"scope\":\"%s\","
+               "\"names\":{\"plural\":\"%s\",\"kind\":\"%s\"},\"versions\":[{\"name\":\"v1\","
+               "\"served\":true,\"storage\":true,\"subresources\":{\"status\":{}},"
+               "\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}}}]}}",
+               kind->plural, kind->group, kind->group, kind->namespaced ? "Namespaced" : "Cluster",
+               kind->plural, kind->name);
+    create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", buf_text(&text));
+}
+
+static void expect_gateway_api(void)
+{
+    static const char *const methods[] = {"GET", "PUT", "PATCH", "POST", "DELETE"};
+    for (size_t k = 0; k < MODEL_GATEWAY_KINDS_COUNT; k++) {
+        const struct model_kind_info *kind = &model_gateway_kinds[k].info;
+        const struct resource object = {GATEWAY_API, kind->plural, "", kind->namespaced};
+        const struct resource status = {GATEWAY_API, kind->plural, "status", kind->namespaced};
+        for (size_t i = 0; i < COUNT(methods); i++)
+            expect_resource(methods[i], &object, strcmp(methods[i], "POST") != 0, false);
+        expect_resource("GET", &object, false, false);
+        for (size_t i = 0; i < 3; i++)
+            expect_resource(methods[i], &status, true, false);
+    }
+}
+
+/* The core decodes these custom resources, but that gives them no place in a built-in role. */
+START_TEST(only_an_aggregated_role_includes_the_gateway_api)
+{
+    begin(_i);
+    for (size_t k = 0; k < MODEL_GATEWAY_KINDS_COUNT; k++)
+        define(&model_gateway_kinds[k].info);
+    expect_gateway_api();
+    create(RBAC "/clusterroles",
+           "{\"metadata\":{\"name\":\"edit-routes\",\"labels\":{"
+           "\"rbac.authorization.k8s.io/aggregate-to-edit\":\"true\"}},\"rules\":[{"
+           "\"apiGroups\":[\"" MODEL_GATEWAY_GROUP "\"],"
+           "\"resources\":[\"gateways\",\"httproutes\",\"grpcroutes\",\"referencegrants\"],"
+           "\"verbs\":[\"get\",\"list\",\"watch\",\"create\",\"update\",\"patch\",\"delete\"]}]}");
+    edits_routes = true;
+    expect_gateway_api();
+}
+END_TEST
+
 static void serve_extension(const struct fake_request *request, struct fake_response *response)
 {
     const bool is_own = strstr(request->head, "X-Remote-User: system:kube-aggregator\r\n") != NULL;
@@ -671,6 +728,7 @@ int main(void)
     tcase_add_loop_test(tcase, every_route_admits_exactly_its_roles, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, every_resource_admits_exactly_its_roles, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, no_role_includes_a_custom_resource, 0, CELLS_COUNT);
+    tcase_add_loop_test(tcase, only_an_aggregated_role_includes_the_gateway_api, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, no_role_includes_an_aggregated_resource, 0, CELLS_COUNT);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
