@@ -12,12 +12,22 @@ boundary_bystanders() {
 
 boundary_bystanders_ready() { [[ $(pods m1 '[.items[] | select(ready and (.metadata.name | startswith("thing-")))] | length') == 2 ]]; }
 
+# The driver has one volume, which is always attached.
+boundary_driver_start() {
+    local disks=$MACHINES_DIR/shared/disks
+    mkdir -p "$disks"/thing/{data,attached/id-m1}
+    machine_exec m1 ln -s "$disks" /disks
+    machine_exec m1 mkdir -p /var/lib/kubelet/plugins{,_registry}
+    machine_spawn m1 csi env NODE=m1 /usr/bin/python3 -B "$SHOAL_ROOT/tests/lib/csi_driver.py"
+}
+
 # boundary_test short|full [OPTION...]: creates two nodes, and removes them if the test passes.
 boundary_test() {
     machines_unmake
     machines_make 2
     cluster_start 2
     cluster_load_image "$SHOAL_CACHE/images/web-1.tar"
+    boundary_driver_start
     boundary_bystanders | machine_exec m1 shoal apply -f -
     await_ready m1 2
     nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n env "MACHINES_DIR=$MACHINES_DIR" \

@@ -12,6 +12,7 @@ import time
 TENANT_URL = re.compile(r"/apis?/(?:([^/]+)/)?v[^/]+/namespaces/default/([^/?]+)")
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
 REVIEWS = "/apis/authorization.k8s.io/v1"
+WAIT_S = 120
 
 
 class Client:
@@ -114,6 +115,14 @@ class Cluster:
 
     def get(self, path):
         return json.loads(self.call("GET", path)[1])
+
+    def wait(self, what, condition):
+        deadline = time.monotonic() + WAIT_S
+        while not condition():
+            if time.monotonic() > deadline:
+                pods = {pod["metadata"]["name"]: pod["status"].get("message") for pod in self.get("/api/v1/pods")["items"]}
+                sys.exit(f"FAILED: {self.doing}: waited {WAIT_S} s for {what}; the pods report {str(pods)[:2000]}")
+            time.sleep(0.05)
 
     def check(self, when=""):
         for agent in self.agents:

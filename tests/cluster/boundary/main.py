@@ -15,9 +15,12 @@ import sys
 import time
 
 import amplifiers
+import csi
 import custom
+import gateway
 import objects
 import rbac
+import unlisted
 from cluster import Cluster
 
 PODS = "/api/v1/namespaces/default/pods"
@@ -46,6 +49,11 @@ def empty_values(field):
     if "items" in field:
         return [[], [{} if objects.reference_of(field) else ""]]
     return ["" if "maxLength" in field else {"string": "", "integer": 0, "boolean": False}.get(field.get("type"), {})]
+
+
+def other_choices(field):
+    """Returns the values of a flag or an enumeration that are not empty."""
+    return field.get("enum", [True] if field.get("type") == "boolean" else [])
 
 
 class Test:
@@ -118,6 +126,8 @@ class Test:
             (self.keep if thorough else self.briefly)(site, objects.with_value(site, value), json.dumps(value))
         if field.get("x-shoal-not-stored") or path_of(site) in REPLACED:
             return
+        for value in other_choices(field):
+            self.briefly(site, objects.with_value(site, value), json.dumps(value))
         count, length = field.get("maxItems") or field.get("maxProperties"), objects.longest(field)
         if count:
             self.collections += 1
@@ -183,7 +193,8 @@ def main():
     parser.add_argument("form", choices=["short", "full"])
     parser.add_argument("address")
     parser.add_argument("nodes", nargs="+")
-    parser.add_argument("--only", default="", help="a pattern for Kind.path.to.field, or 'amplifiers', 'rbac' or 'custom'")
+    parser.add_argument("--only", default="", help="a pattern for Kind.path.to.field, for a kind of the Gateway API, or for "
+                        "'resize', 'annotations', 'driver', 'amplifiers', 'rbac' or 'custom'")
     parser.add_argument("--verbose", action="store_true", help="say why objects were not stored")
     options = parser.parse_args()
     cluster = Cluster(options.nodes, options.address, ITERATION_MS_MAX[options.form])
@@ -207,6 +218,10 @@ def main():
             print(f"{kind.name}: {test.written} objects so far", flush=True)
     if re.search(options.only, "Secret.data"):
         visit_data(cluster)
+    gateway.run(cluster, full, options.only)
+    unlisted.run(cluster, full, options.only)
+    if re.search(options.only, "driver"):
+        csi.run(cluster, full)
     if re.search(options.only, "amplifiers"):
         amplifiers.run(cluster, pause_s=3 if full else 0.2, crowd_size=80 if full else 3)
     if re.search(options.only, "rbac"):

@@ -88,6 +88,7 @@ NEEDS = {
     "PodAffinityTerm": lambda i: {"labelSelector": SELECTOR, "topologyKey": "kubernetes.io/hostname"},
     "TopologySpreadConstraint": lambda i: {"labelSelector": SELECTOR, "topologyKey": "kubernetes.io/hostname"},
     "PersistentVolumeClaimSpec": lambda i: CLAIM,
+    "CSIPersistentVolumeSource": lambda i: {"driver": "thing.example"},
     "TokenRequest": lambda i: {"audience": f"x{i}"},
     "TypedLocalObjectReference": lambda i: {"kind": "PersistentVolumeClaim"},
     "TypedObjectReference": lambda i: {"kind": "PersistentVolumeClaim"},
