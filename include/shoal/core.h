@@ -45,7 +45,7 @@ enum core_profile {
 struct core_config {
     /* The member record to advertise: node, generation, name, address, zone, labels, taints,
      * capacity, software and public_key. Copied. The core sets incarnation, status and
-     * signature. */
+     * signature. A schema of 0 selects CORE_SCHEMA, which is also its maximum. */
     struct wire_member self;
     struct signer signer; /* If all zero, member records are neither signed nor verified. */
     uint64_t seed;        /* Seeds every random choice. */
@@ -438,8 +438,14 @@ void core_each_member(const struct core *core, core_member_visit visit, void *co
 /* Returns false if the node is unknown. */
 bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member);
 /* Returns true if all members support this wire schema version. Dead members count; those that left
- * do not. Use it to keep a feature off until all agents understand it. O(n). */
+ * or are too old to return do not. Use it to keep a feature off until all agents understand it.
+ * O(n). */
 bool core_all_support(const struct core *core, uint16_t schema);
+/* Returns the schema version that the stored objects need, or 0 if every agent can read them. Older
+ * agents are kept out (proto/state.md 3.13). O(1). */
+uint16_t core_required_schema(const struct core *core);
+/* Likewise for one object. It is 0 for a setting that predates its feature. */
+uint16_t core_object_schema(const struct core *core, const char *key);
 
 /* The key of a ban is this prefix followed by the node ID in 16 hex digits. */
 #define CORE_BAN_PREFIX "bans.shoal.dev//"

@@ -1,6 +1,7 @@
 /* Features that stay off until every node implements them. Each is a macro CORE_FEATURE_NAME, whose
  * value is the schema version that introduced the feature; pass it to `core_all_support`. Version
- * 0.2.0 has schema 12. */
+ * 0.2.0 has schema 12. Each also needs a row in src/core/step/records/features.c, which rejects
+ * early uses, and keeps older agents out while an object uses the feature. */
 #ifndef SHOAL_FEATURES_H
 #define SHOAL_FEATURES_H
 

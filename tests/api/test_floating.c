@@ -180,6 +180,7 @@ START_TEST(source_ranges_are_validated_and_fail_closed)
     expect_sources(SERVICE("a", OLD_SOURCES("0.0.0.0/0"), SOURCES("\"10.0.0.0/8\"")), 1);
     expect_sources(SERVICE("a", OLD_SOURCES(" "), ""), -1);
     expect_sources(SERVICE("a", OLD_SOURCES("10.0.0.0/8, 192.0.2.1/32"), ""), 2);
+    rig_backdate(&rig, "services/default/a");
     add_old_node();
     expect("PUT", SERVICES "/a?dryRun=All",
            SERVICE("a", OLD_SOURCES("10.0.0.0/8, 192.0.2.1/32"), ""), 200, "OlderAgent");
@@ -239,6 +240,8 @@ START_TEST(services_of_one_namespace_share_an_address)
     expect("PUT", SERVICES "/b", SHARING("b", KEY, 3), 200, HAS(8));
     expect("PUT", SERVICES "/b", SHARING("b", "\"shoal.dev/floating-address\":\"auto\"", 2), 200,
            HAS(10));
+    rig_backdate(&rig, "services/default/a");
+    rig_backdate(&rig, "services/kube-public/a");
     add_old_node();
     expect("POST", SERVICES, SHARING("c", KEY "," METALLB("192.0.2.8"), 3), 422, "newer agent");
     expect("PUT", SERVICES "/a?dryRun=All", SHARING("a", KEY "," METALLB("192.0.2.8"), 2), 200,

@@ -145,7 +145,7 @@ START_TEST(both_fields_wait_until_all_nodes_are_upgraded)
             "{metadata: {name: a}, spec: {schedule: '* * * * *', jobTemplate: {spec: {" EXTERNAL
             ", " TEMPLATE "}}}}",
             422);
-    ck_assert_ptr_nonnull(strstr(response.text, "upgraded"));
+    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
 }
 END_TEST
 

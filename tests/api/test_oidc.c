@@ -502,6 +502,7 @@ START_TEST(a_provider_waits_until_all_nodes_are_upgraded)
                                     .name = {(const uint8_t *)"old", 3},
                                     .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
                                     .schema = 12};
+    rig_backdate(&rig, "providers.shoal.dev//oidc");
     wire_put_member(&payload, &old);
     rig_datagram(&rig, old.node, bytes_of_buf(&payload));
     configure("{}", 422);

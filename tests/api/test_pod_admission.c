@@ -319,6 +319,7 @@ START_TEST(files_are_not_copied_while_a_node_would_ignore_them)
 {
     call("POST", CORE "/pods", 422, COPYING_POD("p"), "[]");
     call("POST", CORE "/pods", 201, COPYING_POD("p"), "{}");
+    rig_backdate(&rig, "pods/default/p");
     add_old_node();
     call("PATCH", CORE "/pods/p?dryRun=All", 200, "%s", "{'metadata':{'labels':{'a':'b'}}}");
     call("POST", CORE "/pods?dryRun=All", 422, COPYING_POD("q"), "{}");

@@ -3,11 +3,9 @@
 #include "kinds/jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/object/job.h"
 #include "model/object/owner.h"
 #include "model/pod/identity.h"
 #include "request/request.h"
-#include "shoal/features.h"
 #include "shoal/quarantine.h"
 #include "strategies.h"
 
@@ -38,27 +36,4 @@ bool job_choose(struct api_request *request, const struct resource_path *path, j
             (void)json_object_del(labels, names[i]);
     }
     return true;
-}
-
-bool job_admit(struct api_request *request, const struct model_object *object)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (core_all_support(request->api->host.core, CORE_FEATURE_JOB_POLICIES))
-        return true;
-    json_auto_t *json =
-        model_body_parse((struct bytes){(const uint8_t *)object->canonical, object->size_bytes});
-    json_auto_t *stored = object_stored(request->api, model_key_format(&object->key, key));
-    const char *path =
-        field_at(json, "spec.jobTemplate") != NULL ? "spec.jobTemplate.spec" : "spec";
-    const json_t *spec = field_at(json, path), *before = field_at(stored, path);
-    const char *field = NULL;
-    /* An object that has the field stays writable, so that its finalizers can be removed. */
-    if (model_job_is_external(spec) && !model_job_is_external(before))
-        field = "managedBy";
-    else if (field_at(spec, "successPolicy") != NULL && field_at(before, "successPolicy") == NULL)
-        field = "successPolicy";
-    if (field != NULL)
-        respond_failure(request, 422, "Invalid", NULL,
-                        "%s.%s: not supported until all nodes are upgraded", path, field);
-    return field == NULL;
 }

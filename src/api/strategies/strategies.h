@@ -61,26 +61,11 @@ bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 
 /* ---- storage.c */
-/* Rejects a new object while an older agent is a member. */
-bool csi_admit(struct api_request *request, const struct model_object *object);
-/* Likewise, for a PersistentVolume or a StorageClass of a CSI driver. */
-bool external_storage_admit(struct api_request *request, const struct model_object *object);
 /* Warns if a generic ephemeral volume in the pod template names the class of a CSI driver. */
 void ephemeral_volumes_warn(struct api_request *request, const struct model_kind_info *kind,
                             struct bytes body);
 
-/* ---- ingresses.c */
-/* Rejects a new auth-url while an older agent would deny every request because of it. */
-bool ingress_admit(struct api_request *request, const struct model_object *object);
-/* Rejects dns01 while an older agent would ignore it, and with it the limits on its domains. */
-bool acmeissuer_admit(struct api_request *request, const struct model_object *object);
-
 /* ---- jobs.c */
 bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json);
-/* The `admit` hook of Jobs and CronJobs. Rejects the fields that an older agent would ignore. */
-bool job_admit(struct api_request *request, const struct model_object *object);
-
-/* ---- autoscalers.c */
-bool autoscaler_admit(struct api_request *request, const struct model_object *object);
 
 #endif

@@ -10,16 +10,11 @@
 #include "kinds/kinds.h"
 #include "later_pods.h"
 #include "model/admission/pod_security.h"
-#include "model/admission/pod_settings.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
-#include "model/pod/huge_pages.h"
-#include "model/pod/seed_volumes.h"
 #include "shared_volume_warning.h"
-#include "shoal/features.h"
 #include "strategies/strategies.h"
 #include "write.h"
 
@@ -196,13 +191,6 @@ bool namespace_admit(struct api_request *request, const struct model_object *nam
         model_pod_security_of(namespace_body(api, namespace->key.name), "enforce");
     const bool adds_requirement =
         existing.security.requires_user_namespace && !before.requires_user_namespace;
-    if (adds_requirement &&
-        !core_all_support(api->host.core, CORE_FEATURE_REQUIRED_USER_NAMESPACES)) {
-        respond_error(request, ERROR_UNSUPPORTED,
-                      "the label " MODEL_USER_NAMESPACES_LABEL
-                      " needs a newer agent on every node; finish the upgrade first");
-        return false;
-    }
     if (existing.security.level <= before.level && !adds_requirement)
         return true;
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
@@ -292,80 +280,6 @@ bool admission_allows_privileges(struct api_request *request, const struct model
     return allowed;
 }
 
-static bool has_sources(struct bytes body)
-{
-    struct model_workload workload = {.memory = NULL};
-    const bool has =
-        model_workload_decode(body, &workload, &ERROR_INIT) == 0 && workload.sources_count > 0;
-    model_workload_fini(&workload);
-    return has;
-}
-
-static bool has_csi_volumes(struct bytes body)
-{
-    return model_json_contains(body, "\"csi\":{\"driver\":", 1);
-}
-
-/* An older agent cannot decode these pods, or would run them without the setting. A workload that
- * has the setting stays writable if such an agent joins later. */
-static bool nodes_support(struct api_request *request, const char *key, struct bytes body)
-{
-    static const struct {
-        uint16_t feature;
-        bool (*is_used)(struct bytes body);
-        const char *name;
-    } settings[] = {
-        {CORE_FEATURE_SOURCE_VOLUMES, has_sources, "source volumes"},
-        {CORE_FEATURE_CSI, has_csi_volumes, "CSI volumes"},
-        {CORE_FEATURE_DOCKER_DEFAULTS, model_has_templates, "Swarm's templates"},
-        {CORE_FEATURE_DOCKER_DEFAULTS, model_has_unsafe_sysctls, "unsafe sysctls"},
-        {CORE_FEATURE_DOCKER_DEFAULTS, model_has_devices, "devices"},
-        {CORE_FEATURE_POD_SIZES, model_has_pod_resources, "pod-level resources"},
-        {CORE_FEATURE_CONFINEMENT, model_has_confinement,
-         "appArmorProfile, recursiveReadOnly and supplementalGroupsPolicy"},
-    };
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        if (core_all_support(request->api->host.core, settings[i].feature) ||
-            !settings[i].is_used(body) || settings[i].is_used(object_body(request->api, key)))
-            continue;
-        buf_auto_t message = BUF_INIT;
-        buf_printf(&message, "%s need a newer agent on every node; finish the upgrade first",
-                   settings[i].name);
-        respond_error(request, ERROR_UNSUPPORTED, buf_text(&message));
-        return false;
-    }
-    return true;
-}
-
-/* An older agent would misread the amounts, in quotas too, or run the pod without its pages. */
-static bool huge_pages_allow(struct api_request *request, const struct model_kind_info *info,
-                             struct bytes body)
-{
-    if (info->is_custom || core_all_support(request->api->host.core, CORE_FEATURE_HUGE_PAGES) ||
-        !model_mentions_huge_pages(body))
-        return true;
-    respond_error(request, ERROR_UNSUPPORTED,
-                  "huge pages need a newer agent on every node; finish the upgrade first");
-    return false;
-}
-
-static bool copies_files(struct bytes body)
-{
-    return model_json_contains(body, "\"" MODEL_ANNOTATION_COPY_FILES "\":", 6);
-}
-
-/* An older agent would start the pod without the files. */
-static bool copied_files_allow(struct api_request *request, const char *key, struct bytes body)
-{
-    if (core_all_support(request->api->host.core, CORE_FEATURE_COPIED_FILES) ||
-        !copies_files(body) || copies_files(object_body(request->api, key)))
-        return true;
-    respond_error(request, ERROR_UNSUPPORTED,
-                  "copying files into a volume needs a newer agent on every node; finish the "
-                  "upgrade first");
-    return false;
-}
-
 bool admission_allows_usage(struct api_request *request, const char *key,
                             const struct model_object *object)
 {
@@ -378,14 +292,13 @@ bool admission_allows_usage(struct api_request *request, const char *key,
     /* A resize gives a pod no privilege, so an autoscaler needs none of those that the pod has. */
     if (write_is_resize(request))
         return hash_is_unique(request, info, key, after);
-    if (!exposure_allows(request, key, object) || !huge_pages_allow(request, info, after))
+    if (!exposure_allows(request, key, object))
         return false;
     if (info->jobs != NULL)
         return jobs_are_allowed(request, key, object);
     if (info->pod_keys == NULL)
         return true;
-    if (!nodes_support(request, key, after) || !copied_files_allow(request, key, after) ||
-        !admission_allows_privileges(request, object) || !runtime_class_allows(request, object) ||
+    if (!admission_allows_privileges(request, object) || !runtime_class_allows(request, object) ||
         !hash_is_unique(request, info, key, after))
         return false;
     const struct model_pod_security warned =

@@ -10,6 +10,7 @@
 #include "model/object/generation.h"
 #include "model/object/status_register.h"
 #include "records/deletion_scope.h"
+#include "records/features.h"
 #include "records/pod_objects.h"
 #include "shoal/features.h"
 #include "shoal/pod_objects.h"
@@ -175,7 +176,8 @@ static bool write_object(void *context, const struct control_write *write)
         return false;
     if (request.verb == STORE_DELETE && store_raw_object(core->store, write->key) == NULL)
         return true;
-    bool valid = deletion_apply_finalizers(core, current, false, &request, &body, &error) == 0;
+    bool valid = deletion_apply_finalizers(core, current, false, &request, &body, &error) == 0 &&
+                 features_stamp(core, false, &request, &error) == 0;
     if (!valid || store_write(core->store, core->now, &request, &change, &error) < 0) {
         effects_warn(core->effects, "a controller's write failed: %s", error.message);
         return false;

@@ -151,7 +151,22 @@ struct bans {
     uint64_t *nodes;
     size_t count, capacity;
     bool overflowed;
-    bool is_due; /* The list has changed since `bans_settle`. */
+    bool is_due;          /* The list has changed since `bans_settle`. */
+    uint64_t void_notice; /* A node whose notice must be deleted (cluster/outdated.c), or 0. */
+};
+
+/* The agents that this node keeps out. See cluster/outdated.c. */
+#define OUTDATED_MAX 8
+struct outdated {
+    struct outdated_agent {
+        uint64_t node, generation;
+        uint16_t schema;
+        char name[32];
+        struct address address;
+        wall_ms_t since_wall_ms;
+        boot_ms_t notice_boot_ms, forget_boot_ms; /* When each is next due. */
+    } agents[OUTDATED_MAX];
+    size_t count;
 };
 
 /* The pods whose eviction this node has allowed, oldest first. See cluster/evictions.c. */
@@ -349,6 +364,7 @@ struct core {
     boot_ms_t quarantine_due_boot_ms;
     struct evictions evictions;
     struct bans bans;
+    struct outdated outdated;
     /* The `member_revision` to which the removals were last applied; 0 after one has changed. */
     uint64_t removals_revision;
     struct archive archive;
@@ -532,6 +548,12 @@ void bans_settle(struct core *core);
 /* Returns true, and counts the message, if it is a banned node's record and must be dropped. */
 bool bans_should_drop(struct core *core, const struct wire_message *message);
 
+/* ---- cluster/outdated.c */
+/* Returns true if the packet must be dropped, because its sender is too old for the objects. */
+bool outdated_rejects(struct core *core, const struct event *event);
+void outdated_settle(struct core *core);
+boot_ms_t outdated_deadline(const struct core *core);
+
 /* ---- cluster/removals.c */
 /* Applies the removals. O(1) unless a removal or a member has changed, and then O(removals). */
 void removals_settle(struct core *core);
@@ -671,6 +693,9 @@ void swim_validate_candidates(const struct core *core);
 uint64_t node_of_key(const char *key, const char *prefix);
 /* Returns true if the node has a removal object. */
 bool removals_lists(const struct core *core, uint64_t node);
+/* Makes the UID that marks a ban as the notice to one run of an outdated agent. */
+void notice_uid(uint64_t generation, uint32_t salt, uint8_t ret_uid[static 16]);
+bool ban_is_notice(const struct store_object *ban);
 /* Rebuilds the ban list after a ban object has changed, and makes `bans_settle` due. */
 void bans_load(struct core *core);
 
@@ -693,6 +718,9 @@ bool archive_take_request(struct core *core, const struct core_request *request)
 /* ---- writes/local_write.c */
 void request_reply_error(struct core *core, uint64_t request, const struct error *error);
 bool request_queue_is_full(const struct core *core, const struct core_request *request,
+                           struct error *error);
+/* Fails like the write would for a feature that some member lacks, without asking other nodes. */
+int request_check_features(const struct core *core, const struct core_request *request,
                            struct error *error);
 /* Replies once all writes so far are durable. Takes ownership of `payload`. */
 void reply_when_durable(struct core *core, uint64_t request, struct buf *payload);

@@ -358,6 +358,10 @@ void receive_payload(struct core *core, const struct event *event)
         receive_from_joiner(core, event);
         return;
     }
+    if (outdated_rejects(core, event)) {
+        core->stats.messages_rejected++;
+        return;
+    }
     member_heard(core->members, core->now, node, address,
                  stream ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM, &core->member_output);
     if (stream && swim_address(core, node, &known))

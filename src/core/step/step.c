@@ -25,11 +25,14 @@
  * of proto/gossip.toml needs. */
 #define ARENA_BYTES_MAX ((size_t)32 << 20)
 
+_Static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of each schema");
+
 static struct store *new_store(const struct core_config *config)
 {
     const struct store_config store = {
         .node = config->self.node,
         .generation = config->self.generation,
+        .schema = config->self.schema,
         .objects_max = capacity_own_objects_max(config),
         .assignments_max = config->assignments_max,
         .deletions_max = config->tombstones_max,
@@ -56,9 +59,12 @@ static struct control *new_control(const struct core_config *config)
 struct core *core_new(const struct core_config *config, struct instant now)
 {
     ASSERT(config->self.node != 0 && config->self.generation != 0);
-    ASSERT(config->seeds_count <= CORE_SEEDS_MAX);
+    ASSERT(config->seeds_count <= CORE_SEEDS_MAX && config->self.schema <= CORE_SCHEMA);
     struct core *core = MEM_NEW(struct core);
     core->config = *config;
+    if (config->self.schema == 0)
+        core->config.self.schema = CORE_SCHEMA;
+    config = &core->config;
     core->node = config->self.node;
     core->now = now;
     core->start_boot_ms = now.boot_ms;
@@ -143,6 +149,11 @@ static int restore_object(struct core *core, struct bytes payload, struct error 
     if (verdict != WIRE_OK)
         return error_set(error, ERROR_CORRUPT, "cannot decode an object on disk: %s",
                          wire_verdict_name(verdict));
+    if (message.as.object.schema > core->config.self.schema)
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "%.*s uses a feature of a newer Shoal: run that version or a newer one",
+                         (int)message.as.object.key.size_bytes,
+                         (const char *)message.as.object.key.data);
     (void)store_apply(core->store, core->now, STORE_DISK, &message, &change);
     return 0;
 }
@@ -537,6 +548,7 @@ static void settle(struct core *core, bool pauses_control)
     swim_flush(core);
     clocks_tick(core);
     removals_settle(core);
+    outdated_settle(core);
     clones_tick(core);
     store_tick(core->store, core->now);
     archive_settle(core);
@@ -636,5 +648,6 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = min_u64(deadline, commits_deadline(core));
     deadline = min_u64(deadline, withdrawals_deadline(core));
     deadline = min_u64(deadline, keys_deadline(core));
+    deadline = min_u64(deadline, outdated_deadline(core));
     return min_u64(deadline, swim_hold_deadline(core));
 }

@@ -53,6 +53,7 @@ struct version {
     bool is_reissue : 1; /* The record has an `original`, and is therefore `whole`. */
     uint8_t mark;        /* enum wire_deletion_mark */
     uint8_t scope;       /* enum wire_tombstone_scope */
+    uint8_t schema;      /* 0 in a tombstone. */
     uint8_t on_disk;     /* enum on_disk */
     uint8_t data[];
 };
@@ -192,6 +193,7 @@ struct store {
     struct index tombstones;         /* Deleted entries by version, key, UID. */
     uint32_t settled_count; /* Number of old tombstones. They come first in `tombstones`. */
     uint64_t settled_hash;  /* Sum of the old tombstones' hashes. */
+    uint32_t schema_counts[STORE_SCHEMA_MAX + 1]; /* Entries by the `schema` of their head. */
     struct serial next_serial;
     struct deleted_serials deleted;
     struct set_aside set_aside;

@@ -13,6 +13,7 @@ struct recount {
     uint32_t settled, tombstones, assignments, own_assignments, released, declines,
         shown_assignments, shown_declines, hashed, timers, statuses;
     uint64_t newest_hlc;
+    uint32_t schema_counts[STORE_SCHEMA_MAX + 1];
 };
 
 static void count(struct recount *recount, uint64_t key_hash, uint64_t high, uint64_t low)
@@ -32,6 +33,7 @@ static void check_versions(const struct store *store, const struct entry *entry,
         ASSERT(version->view.version.hlc <= store->hlc.latest);
         ASSERT(version->next == NULL || object_version_compare(version, version->next) > 0);
         ASSERT(version == entry->head || !version->deleted);
+        ASSERT(version->schema <= entry->head->schema);
         recount->versions_bytes += version->encoded_bytes;
         earlier_bytes += version != entry->head ? version->encoded_bytes : 0;
         count++;
@@ -40,6 +42,7 @@ static void check_versions(const struct store *store, const struct entry *entry,
     ASSERT(!entry->head->deleted || count == 1);
     ASSERT(earlier_bytes <= HISTORY_BYTES_MAX);
     recount->versions += count;
+    recount->schema_counts[entry->head->schema]++;
 }
 
 /* Checks that a key's primary version is in the OBJECT table, and all others in HISTORY. */
@@ -238,6 +241,7 @@ void store_validate(const struct store *store)
     ASSERT(memcmp(recount.leaves, store->leaves, sizeof(store->leaves)) == 0);
     ASSERT(recount.versions == store->versions_count &&
            recount.versions_bytes == store->versions_bytes);
+    ASSERT(memcmp(recount.schema_counts, store->schema_counts, sizeof(store->schema_counts)) == 0);
     budgets_validate(store);
     ASSERT(recount.records_bytes == store->records_bytes);
     ASSERT(recount.settled == store->settled_count &&

@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/memory_auto.h"
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "model/admission/grants.h"
@@ -15,6 +16,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/volume_type.h"
+#include "model/validation/canonical.h"
 #include "pod/app_armor.h"
 #include "pod_security.h"
 #include "validation/checker.h"
@@ -341,11 +343,6 @@ static void check_sysctls(struct walk *walk, const json_t *security, const struc
     }
 }
 
-static const json_t *pod_annotation(const json_t *pod, const char *key)
-{
-    return json_object_get(json_object_get(json_object_get(pod, "metadata"), "annotations"), key);
-}
-
 /* Checks the annotations with which older manifests select an AppArmor profile. */
 static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
 {
@@ -462,23 +459,10 @@ model_privileges_t model_privileges_of(struct bytes canonical)
     return pod != NULL ? model_pod_privileges(pod) : 0;
 }
 
-bool model_has_templates(struct bytes canonical)
-{
-    json_auto_t *root = slice_parse_hollow(canonical, true);
-    return pod_annotation(pod_of(root), MODEL_ANNOTATION_EXPAND_TEMPLATES) != NULL ||
-           pod_annotation(pod_of(root), MODEL_ANNOTATION_HOSTNAME_TEMPLATE) != NULL;
-}
-
 bool model_has_devices(struct bytes canonical)
 {
     json_auto_t *root = slice_parse_hollow(canonical, true);
     return has_device_volume(json_object_get(pod_of(root), "spec"));
-}
-
-bool model_has_pod_resources(struct bytes canonical)
-{
-    json_auto_t *root = slice_parse_hollow(canonical, true);
-    return json_object_get(json_object_get(pod_of(root), "spec"), "resources") != NULL;
 }
 
 static bool has_confining_annotation(struct bytes canonical)
@@ -582,4 +566,18 @@ void model_privileges_list(struct buf *text)
         if (rules[i].privilege != NULL)
             buf_printf(text, "%s, ", rules[i].privilege);
     buf_append_text(text, "all");
+}
+
+bool model_any_job(const struct model_kind_info *kind, struct bytes canonical,
+                   bool (*has)(struct bytes job))
+{
+    json_auto_t *root = slice_parse_hollow(canonical, true);
+    json_auto_t *jobs = root != NULL ? kind->jobs(root) : NULL;
+    JSON_ARRAY_FOREACH (job, jobs) {
+        size_t size_bytes = 0;
+        MEM_AUTO char *text = model_dump_generated(job, &size_bytes);
+        if (text != NULL && has((struct bytes){(const uint8_t *)text, size_bytes}))
+            return true;
+    }
+    return false;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "disk_internal.h"
 
@@ -97,6 +98,11 @@ void disk_batch_put(struct disk_batch *batch, enum disk_table table, struct byte
 void disk_batch_delete(struct disk_batch *batch, enum disk_table table, struct bytes key)
 {
     append(batch, table, true, key, (struct bytes){NULL, 0});
+}
+
+void disk_batch_gate(struct disk_batch *batch, bool is_gated)
+{
+    append(batch, DISK_META, !is_gated, bytes_of_string(GATED_KEY), bytes_of_string(""));
 }
 
 bool batch_next(const struct disk_batch *batch, size_t *offset, struct change *ret_change)

@@ -85,16 +85,8 @@ int open_tables(MDB_env *env, const char *path, bool create,
     for (int table = 0; table < DISK_TABLES_COUNT && status == 0; table++)
         status = mdb_dbi_open(txn, disk_table_name((enum disk_table)table), create ? MDB_CREATE : 0,
                               &tables[table]);
-    MDB_dbi root = 0;
     if (status == 0 && create)
-        status = mdb_dbi_open(txn, NULL, 0, &root);
-    if (status == 0 && create) {
-        uint8_t format[FORMAT_BYTES];
-        format_write(format);
-        MDB_val key = lmdb_key(FORMAT_KEY, sizeof(FORMAT_KEY) - 1);
-        MDB_val record = {sizeof(format), format};
-        status = mdb_put(txn, root, &key, &record, 0);
-    }
+        status = format_write(txn, DISK_FORMAT);
     if (status != 0) {
         mdb_txn_abort(txn);
         return lmdb_error(path, status, "opening", error);

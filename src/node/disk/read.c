@@ -1,6 +1,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "disk_internal.h"
 
 static int begin(struct disk *disk, MDB_txn **ret_txn, struct error *error)
@@ -110,4 +111,10 @@ void disk_usage(struct disk *disk, struct disk_usage *ret_usage)
             (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
     }
     *ret_usage = usage;
+}
+
+bool disk_is_gated(struct disk *disk)
+{
+    buf_auto_t value = BUF_INIT;
+    return disk_get(disk, DISK_META, bytes_of_string(GATED_KEY), &value, &ERROR_INIT) == 0;
 }

@@ -36,9 +36,14 @@ bool record_read(enum disk_table table, MDB_val key, MDB_val record, struct byte
     return true;
 }
 
-void format_write(uint8_t ret_record[static FORMAT_BYTES])
+int format_write(MDB_txn *txn, uint32_t format)
 {
-    store_be(ret_record, DISK_FORMAT, FORMAT_BYTES);
+    uint8_t bytes[FORMAT_BYTES];
+    MDB_dbi root = 0;
+    MDB_val key = lmdb_key(FORMAT_KEY, sizeof(FORMAT_KEY) - 1), record = {sizeof(bytes), bytes};
+    store_be(bytes, format, FORMAT_BYTES);
+    const int status = mdb_dbi_open(txn, NULL, 0, &root);
+    return status != 0 ? status : mdb_put(txn, root, &key, &record, 0);
 }
 
 int format_check(const char *state_path, MDB_val record, struct error *error)
@@ -47,11 +52,11 @@ int format_check(const char *state_path, MDB_val record, struct error *error)
         record.mv_size == FORMAT_BYTES ? (uint32_t)load_be(record.mv_data, FORMAT_BYTES) : 0;
     if (format == 0)
         return record_corrupt(state_path, "its format record is invalid", error);
-    if (format > DISK_FORMAT)
+    if (format > DISK_FORMAT_GATED)
         return error_set(error, ERROR_UNSUPPORTED,
                          "%s was written by a newer Shoal (format %u, this version supports %d): "
                          "run that version or a newer one",
-                         state_path, format, DISK_FORMAT);
+                         state_path, format, DISK_FORMAT_GATED);
     if (format < DISK_FORMAT)
         return error_set(error, ERROR_UNSUPPORTED,
                          "%s was written by a build of Shoal before 0.2.0 (format %u, this version "

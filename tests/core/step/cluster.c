@@ -190,6 +190,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.capacity =
         (struct wire_resources){.cpu_milli = 1000, .memory_bytes = 1 << 30, .pods = 10};
     config->self.unschedulable = peer->cordoned;
+    config->self.schema = peer->schema;
     config->objects_max = peer->objects_max;
     config->accepts_minority_writes = peer->accepts_minority_writes;
     config->safe_mode = peer->safe_mode;

@@ -2,7 +2,25 @@
  * after the node's ID. Messages from a banned node are dropped, updates about it are ignored, and
  * its records are discarded. The ban list is derived solely from these objects. */
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "core_internal.h"
+#include "model/encoding/json_slice.h"
+
+static void warn_of_own_ban(struct core *core)
+{
+    char key[sizeof(CORE_BAN_PREFIX) + 16], reason[512];
+    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, core->node);
+    const struct store_object *ban = store_object(core->store, key);
+    if (ban != NULL && ban_is_notice(ban) &&
+        slice_text(slice_member(ban->body, "reason"), reason, sizeof(reason)))
+        effects_warn(core->effects, "this node is stopping its pods: %s", reason);
+    else
+        effects_warn(core->effects,
+                     "this node has been banned from the cluster and is stopping its "
+                     "pods; run `shoal node unban` on another node to readmit it");
+}
 
 /* Stops all local pods if this node is banned, because other nodes take over its slots. */
 static void check_self(struct core *core)
@@ -16,8 +34,7 @@ static void check_self(struct core *core)
         effects_trace(core->effects, "this node is no longer banned");
         return;
     }
-    effects_warn(core->effects, "this node has been banned from the cluster and is stopping its "
-                                "pods; run `shoal node unban` on another node to readmit it");
+    warn_of_own_ban(core);
     struct control_view view = control_view_of(core);
     control_stop_all(core->control, &view, &core->control_output);
 }

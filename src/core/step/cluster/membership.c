@@ -14,7 +14,6 @@ struct member_table *swim_new_table(const struct core_config *config, struct ins
 {
     MEM_AUTO struct member_config *member = MEM_NEW(struct member_config);
     member->self = config->self;
-    member->self.schema = CORE_SCHEMA;
     member->self.objects_max = (uint32_t)capacity_own_objects_max(config);
     member->signer = config->signer;
     member->shared = config->shared;

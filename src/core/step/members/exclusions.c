@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/big_endian.h"
 #include "base/bisect.h"
 #include "base/compare.h"
 #include "base/memory.h"
@@ -34,12 +35,33 @@ uint64_t core_ban_node(const char *key)
     return node_of_key(key, CORE_BAN_PREFIX);
 }
 
+/* The UID of a notice has these bytes, 5 of the generation and 4 of salt (proto/gossip.md 5.6). */
+static const uint8_t notice_mark[7] = {'o', 'u', 't', 'd', 'a', 't', 'e'};
+
+void notice_uid(uint64_t generation, uint32_t salt, uint8_t ret_uid[static 16])
+{
+    memcpy(ret_uid, notice_mark, sizeof(notice_mark));
+    store_be(ret_uid + 7, generation, 5);
+    store_be(ret_uid + 12, salt, 4);
+}
+
+bool ban_is_notice(const struct store_object *ban)
+{
+    return memcmp(ban->uid, notice_mark, sizeof(notice_mark)) == 0;
+}
+
 static bool collect(void *context, const struct store_object *object)
 {
-    struct bans *bans = context;
+    struct core *core = context;
+    struct bans *bans = &core->bans;
     uint64_t node = core_ban_node(object->key);
     if (node == 0)
         return true;
+    if (ban_is_notice(object) &&
+        (node != core->node || load_be(object->uid + 7, 5) != core->config.self.generation)) {
+        bans->void_notice = node;
+        return true;
+    }
     if (bans->count == BANS_MAX) {
         bans->overflowed = true;
         return false;
@@ -65,7 +87,7 @@ void bans_load(struct core *core)
 {
     struct bans before = core->bans;
     core->bans = (struct bans){.is_due = true};
-    store_each_object(core->store, CORE_BAN_PREFIX, collect, &core->bans);
+    store_each_object(core->store, CORE_BAN_PREFIX, collect, core);
     if (core->bans.count > 0)
         qsort(core->bans.nodes, core->bans.count, sizeof(uint64_t), compare_u64_items);
     if (core->bans.overflowed && !before.overflowed)

@@ -30,14 +30,16 @@ bool swim_address(const struct core *core, uint64_t node, struct address *ret_ad
     return address_is_set(ret_address);
 }
 
-/* Returns the oldest schema of the members that have neither left nor been banned. */
+/* Returns the oldest schema of the members that have not left, and are not banned or kept out. */
 static uint16_t oldest_schema(const struct core *core)
 {
+    const uint16_t required = store_required_schema(core->store);
     uint16_t oldest = UINT16_MAX;
     for (size_t i = 0, count = member_count(core->members); i < count; i++) {
         enum member_status status;
         const struct wire_member *record = member_record_at(core->members, i, &status);
-        if (record->schema < oldest && status != MEMBER_LEFT && !core_is_banned(core, record->node))
+        if (record->schema < oldest && record->schema >= required && status != MEMBER_LEFT &&
+            !core_is_banned(core, record->node))
             oldest = record->schema;
     }
     return oldest;

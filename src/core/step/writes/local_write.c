@@ -10,6 +10,7 @@
 #include "model/object/generation.h"
 #include "model/object/owner.h"
 #include "records/deletion_scope.h"
+#include "records/features.h"
 #include "records/pod_objects.h"
 
 static const enum store_verb store_verbs[] = {
@@ -203,11 +204,25 @@ bool request_is_outdated(const struct core *core, const struct core_request *req
            (request->has_base && request->base_hlc != (current != NULL ? current->version.hlc : 0));
 }
 
+/* The agent and the API have controllers too, whose kinds users cannot write. */
+static bool is_by_controller(const struct core_request *request)
+{
+    const struct model_kind_info *kind = model_key_kind(request->key);
+    return request->id > SUBMISSION_ID_BASE || (kind != NULL && !kind->writable);
+}
+
+int request_check_features(const struct core *core, const struct core_request *request,
+                           struct error *error)
+{
+    struct store_request write = {
+        .verb = store_verbs[request->verb], .key = request->key, .body = request->body};
+    return features_stamp(core, !is_by_controller(request), &write, error);
+}
+
 int request_prepare(struct core *core, const struct core_request *request,
                     struct store_request *ret_write, struct buf *body, struct error *error)
 {
     const struct store_object *current = store_raw_object(core->store, request->key);
-    const struct model_kind_info *kind = model_key_kind(request->key);
     if (request_is_outdated(core, request))
         return error_set(error, ERROR_CONFLICT, CONFLICT_MESSAGE);
     *ret_write = (struct store_request){
@@ -220,17 +235,18 @@ int request_prepare(struct core *core, const struct core_request *request,
         .precondition_uid = request->precondition_uid,
         .dry_run = request->dry_run,
         .orphans = request->orphans,
-        /* The agent and the API have controllers too, whose kinds users cannot write. */
-        .by_controller = request->id > SUBMISSION_ID_BASE || (kind != NULL && !kind->writable),
+        .by_controller = is_by_controller(request),
     };
     generate_uid(core, ret_write->new_uid);
     if (request->has_new_uid)
         memcpy(ret_write->new_uid, request->new_uid, sizeof(ret_write->new_uid));
     pods_choose_uid(ret_write);
     deletion_scope_set(core, NULL, ret_write);
-    if (pods_mark_orphaning(core, current, request, ret_write, body))
-        return 0;
-    return deletion_apply_finalizers(core, current, request->foreground, ret_write, body, error);
+    if (!pods_mark_orphaning(core, current, request, ret_write, body) &&
+        deletion_apply_finalizers(core, current, request->foreground, ret_write, body, error) < 0)
+        return -1;
+    return features_stamp(core, !ret_write->by_controller && request->verb != CORE_DELETE,
+                          ret_write, error);
 }
 
 void request_put_deleted(const struct core_request *request, const struct store_object *deleted,

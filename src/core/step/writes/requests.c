@@ -58,6 +58,7 @@ void request_take(struct core *core, const struct core_request *request)
     if (!commits_are_needed(core, request))
         request_write_locally(core, request);
     else if (request_queue_is_full(core, request, &error) ||
+             request_check_features(core, request, &error) < 0 ||
              commits_begin(core, request, &error) < 0)
         request_reply_error(core, request->id, &error);
 }

@@ -165,6 +165,7 @@ static void set_view(struct version *version, const struct wire_object *object)
     version->by_controller = object->by_controller;
     version->is_reissue = object->has_original;
     version->scope = (uint8_t)object->scope;
+    version->schema = object->schema;
     version->mark = (uint8_t)object->mark;
     version->has_namespace = object->namespace_uid.size_bytes == sizeof(version->namespace_uid);
     if (version->has_namespace)
@@ -250,6 +251,7 @@ void object_version_encode(const struct version *version, struct buf *out)
         .serial_epoch = version->serial.epoch,
         .serial_number = version->serial.number,
         .scope = (enum wire_tombstone_scope)version->scope,
+        .schema = version->schema,
         .mark = (enum wire_deletion_mark)version->mark,
         .namespace_uid = {version->namespace_uid, version->has_namespace ? 16 : 0},
     };
@@ -387,6 +389,7 @@ void entry_attach(struct store *store, uint32_t id)
     else
         index_insert(&store->entries_by_uid, &probe, id);
     entry_count(store, entry);
+    store->schema_counts[entry->head->schema]++;
     if (!probe.deleted)
         budgets_count(store, probe.key, SHARE_OBJECTS, 1);
 }
@@ -403,6 +406,7 @@ void entry_detach(struct store *store, uint32_t id)
     else
         index_remove(&store->entries_by_uid, &probe, id);
     entry_uncount(store, entry);
+    store->schema_counts[entry->head->schema]--;
     if (!probe.deleted)
         budgets_count(store, probe.key, SHARE_OBJECTS, -1);
 }

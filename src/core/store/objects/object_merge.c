@@ -29,7 +29,7 @@ static bool is_well_formed(const struct wire_object *object)
     if (hlc_wall_ms(object->version.hlc) > HLC_WALL_MAX_MS ||
         object->created_wall_ms > hlc_wall_ms(object->version.hlc))
         return false;
-    if (object->deleted && object->body.size_bytes != 0)
+    if (object->deleted && (object->body.size_bytes != 0 || object->schema != 0))
         return false;
     if (object->other_serials.size_bytes % SERIAL_BYTES != 0)
         return false;
@@ -151,15 +151,17 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
 }
 
 /* Trims the history to the newest versions, at most `history_max` of them and `HISTORY_BYTES_MAX`
- * in total. The status of an object has no history (proto/state.md 3.8). */
+ * in total. The status of an object has no history (proto/state.md 3.8). No version may need a
+ * newer agent than the head does, or the disk would (3.13). */
 static void trim(struct store *store, uint32_t id)
 {
-    bool is_status = string_has_prefix(entry_at(store, id)->head->view.key, "status/");
+    const struct version *head = entry_at(store, id)->head;
+    bool is_status = string_has_prefix(head->view.key, "status/");
     size_t count = 0, bytes = 0;
-    for (struct version *version = entry_at(store, id)->head->next; version != NULL;
-         version = version->next) {
+    for (struct version *version = head->next; version != NULL; version = version->next) {
         bytes += version->encoded_bytes;
-        if (is_status || ++count > store->config.history_max || bytes > HISTORY_BYTES_MAX) {
+        if (is_status || ++count > store->config.history_max || bytes > HISTORY_BYTES_MAX ||
+            version->schema > head->schema) {
             entry_truncate(store, id, version);
             return;
         }
@@ -313,7 +315,8 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
                                     struct store_change *ret_change)
 {
     /* Copy first, because `object` may point into the store. */
-    struct version *version = is_well_formed(object) ? object_version_new(object) : NULL;
+    const bool is_valid = is_well_formed(object) && object->schema <= store->config.schema;
+    struct version *version = is_valid ? object_version_new(object) : NULL;
     store_begin(store);
     *ret_change = store_change_of(WIRE_MESSAGE_OBJECT);
     if (version == NULL)

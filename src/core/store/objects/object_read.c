@@ -273,6 +273,31 @@ uint64_t store_creator(const struct store *store, const char *key)
     return current != NULL ? object_version_creator(current) : 0;
 }
 
+uint16_t store_schema_of(const struct store *store, const char *key)
+{
+    const struct version *current = entry_current(store, key);
+    return current != NULL ? current->schema : 0;
+}
+
+uint16_t store_required_schema(const struct store *store)
+{
+    uint16_t schema = store->config.schema;
+    while (schema > 0 && store->schema_counts[schema] == 0)
+        schema--;
+    return schema;
+}
+
+const char *store_newest_schema_key(const struct store *store)
+{
+    const uint16_t schema = store_required_schema(store);
+    struct index_at at = index_first();
+    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
+         at = index_next(&store->entries_by_key, at))
+        if (entry_at(store, id)->head->schema == schema)
+            return entry_at(store, id)->head->view.key;
+    return "";
+}
+
 const struct store_object *store_quarantined_object(const struct store *store, const char *key)
 {
     const struct store_object *object =

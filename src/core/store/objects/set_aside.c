@@ -68,8 +68,14 @@ bool set_aside_load(struct store *store, struct bytes payload)
     struct wire_arena arena;
     wire_arena_init(&arena, 1);
     bool decoded = wire_object_decode(payload, &arena, &object) == WIRE_OK;
-    if (decoded)
-        keep(store, &object, payload);
+    if (decoded) {
+        /* No node acts on a copy, so it must not keep an older agent from reading the disk. */
+        buf_auto_t encoded = BUF_INIT;
+        object.schema = 0;
+        object.scope = WIRE_TOMBSTONE_SCOPE_NAME;
+        wire_object_encode(&object, &encoded);
+        keep(store, &object, (struct bytes){encoded.data, encoded.size_bytes});
+    }
     wire_arena_fini(&arena);
     return decoded;
 }

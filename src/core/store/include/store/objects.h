@@ -40,6 +40,7 @@ struct store_request {
     /* Allows the write while the clock is unverified. For objects that clients never write. */
     bool no_client;
     bool by_controller;              /* No user made the write, so its loss is not reported. */
+    uint16_t schema;                 /* What a reader of `body` needs (proto/state.md 3.13). */
     enum wire_tombstone_scope scope; /* For a deletion. */
     enum wire_deletion_mark mark;    /* For a deletion, even if it only marks the object. */
     const uint8_t *namespace_uid;    /* For a creation: 16 bytes, or NULL (proto/state.md 3.11). */
@@ -104,6 +105,12 @@ const uint8_t *store_namespace_uid(const struct store *store, const char *key);
 /* Returns the node that created the current object, or 0 if there is no object. Nodes that have the
  * same version agree on it, whatever their histories. */
 uint64_t store_creator(const struct store *store, const char *key);
+/* Returns the `schema` of the current object, or 0 if there is none. */
+uint16_t store_schema_of(const struct store *store, const char *key);
+/* Returns the largest `schema` of any live object, which no stored version exceeds. O(1). */
+uint16_t store_required_schema(const struct store *store);
+/* Returns the key of an object that has that `schema`, or "" if there are no objects. O(n). */
+const char *store_newest_schema_key(const struct store *store);
 /* The maximum number of live UIDs under one key (proto/state.md 3.2). */
 #define STORE_LIVE_UIDS_MAX 4
 /* Returns the number of live UIDs of `key`, which exceeds one after concurrent creations.

@@ -21,10 +21,13 @@
 #include "store/hlc.h"
 #include "wire/wire.h"
 
+#define STORE_SCHEMA_MAX 63
+
 struct store_config {
     uint64_t node;       /* This node. */
     uint64_t generation; /* This run's generation. */
     uint64_t seed;       /* Random for each run, so that cloned nodes use different serials. */
+    uint16_t schema;     /* Objects that need a newer one are invalid. At most STORE_SCHEMA_MAX. */
     /* Limits. A value of 0 selects the default. */
     size_t objects_max;     /* Default: 100,000. */
     size_t deletions_max;   /* Recent tombstones (proto/state.md 4). Default: 100,000. */

@@ -16,6 +16,8 @@
 /* Version of the state file and of everything else in the data directory. A file in any other
  * format is rejected with ERROR_UNSUPPORTED, and left unchanged. */
 #define DISK_FORMAT 3
+/* The same format, in a directory that version 0.2.0 would misread. See `disk_batch_gate`. */
+#define DISK_FORMAT_GATED 4
 
 #define DISK_KEY_BYTES_MAX   500 /* Slightly below LMDB's limit of 511. */
 #define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
@@ -65,6 +67,10 @@ void disk_batch_put(struct disk_batch *batch, enum disk_table table, struct byte
                     struct bytes value);
 void disk_batch_delete(struct disk_batch *batch, enum disk_table table,
                        struct bytes key); /* The key need not exist. */
+
+/* Makes the batch set the file's format to DISK_FORMAT_GATED, or back to DISK_FORMAT. */
+void disk_batch_gate(struct disk_batch *batch, bool is_gated);
+bool disk_is_gated(struct disk *disk);
 
 /* Moves the changes of `later` to the end of `batch`, and clears `later`. */
 void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later);
