@@ -3,6 +3,7 @@
 #include "agent_internal.h"
 #include "api/api.h"
 #include "api/host/metrics.h"
+#include "app_armor_check.h"
 #include "base/memory.h"
 #include "cluster/peer_file.h"
 #include "disk/disk.h"
@@ -12,6 +13,7 @@
 #include "network/policies.h"
 #include "os/space.h"
 #include "runtime/log.h"
+#include "runtime/runtime.h"
 #include "state/crashes.h"
 #include "state/problems.h"
 #include "transport/net.h"
@@ -21,11 +23,15 @@
 #define FILES_COUNT_MS 30000
 /* How long a stall of an earlier agent is reported: long enough for an alert to be noticed. */
 #define STALL_REPORTED_S 3600
+/* How often the workloads are searched for AppArmor annotations, while some are reported. */
+#define APP_ARMOR_CHECK_MS 10000
 
 struct health {
     uv_timer_t timer;
     struct limit_usage open_files; /* The most recent count of open files. */
     boot_ms_t files_due_boot_ms;
+    boot_ms_t app_armor_due_boot_ms;
+    bool had_outdated_shim;
 };
 
 static struct limit_usage disk_space(const char *path)
@@ -90,6 +96,21 @@ static void check_stalls(struct agent *agent)
                       : NULL);
 }
 
+/* Only workloads from before the upgrade matter, so a search that finds none is not repeated,
+ * unless the agent has found an old shim since. */
+static void check_app_armor(struct agent *agent)
+{
+    struct health *health = agent->health;
+    const boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (agent->runtime == NULL || !core_has_synchronized(agent->core) ||
+        (now_boot_ms < health->app_armor_due_boot_ms &&
+         health->had_outdated_shim == runtime_has_outdated_shim(agent->runtime)))
+        return;
+    health->had_outdated_shim = runtime_has_outdated_shim(agent->runtime);
+    health->app_armor_due_boot_ms =
+        app_armor_check(agent) ? now_boot_ms + APP_ARMOR_CHECK_MS : BOOT_MS_NEVER;
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
@@ -110,6 +131,7 @@ static void on_timer(uv_timer_t *timer)
                       : NULL);
     audit_log_check(agent);
     check_stalls(agent);
+    check_app_armor(agent);
     check_limits(agent);
     peer_file_update(agent);
 }

@@ -97,6 +97,11 @@ bool runtime_can_run_hooks(const struct runtime *runtime)
     return runtime->client == NULL || runtime->shim_protocol >= SHIM_PROTOCOL_HOOKS;
 }
 
+bool runtime_can_confine(const struct runtime *runtime)
+{
+    return runtime->client == NULL || runtime->shim_protocol >= SHIM_PROTOCOL_CONFINES;
+}
+
 /* ---- Opening */
 
 struct open_job {

@@ -81,11 +81,16 @@ static int load_default_profile(struct error *error)
                                                     "see the agent's log");
 }
 
-static int prepare_app_armor(const char *name, struct error *error)
+bool runtime_has_app_armor(void)
 {
     char enabled[4] = "";
     (void)file_read_string(AT_FDCWD, APP_ARMOR_ENABLED, enabled, sizeof(enabled));
-    if (enabled[0] != 'Y' || access(APP_ARMOR_PROFILES, F_OK) < 0)
+    return enabled[0] == 'Y' && access(APP_ARMOR_PROFILES, F_OK) == 0;
+}
+
+static int prepare_app_armor(const char *name, struct error *error)
+{
+    if (!runtime_has_app_armor())
         return error_set(error, ERROR_UNSUPPORTED,
                          "Cannot enforce AppArmor: AppArmor is not enabled on the host");
     if (is_profile_loaded(name))

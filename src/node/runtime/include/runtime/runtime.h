@@ -143,6 +143,8 @@ bool runtime_has_memory_pressure(const struct runtime *runtime);
 bool runtime_has_outdated_shim(const struct runtime *runtime);
 /* Returns false if the running shim is so old that it rejects containers with hooks. */
 bool runtime_can_run_hooks(const struct runtime *runtime);
+/* Likewise for containers with an AppArmor profile. */
+bool runtime_can_confine(const struct runtime *runtime);
 
 /* Sets the IP of host-network pods that start from now on. */
 void runtime_set_host_address(struct runtime *runtime, const struct address *address);
@@ -181,6 +183,7 @@ void runtime_shutdown(struct runtime *runtime, uint32_t grace_ms, void (*on_done
 int runtime_try_users(const char *data_dir, struct error *error);
 /* Returns true if the kernel can make a tree of mounts read-only (Linux 5.12). */
 bool runtime_has_recursive_read_only(void);
+bool runtime_has_app_armor(void);
 /* Returns the `users_base` of an existing pod, or picks one for a pod that is about to start. Fails
  * with ERROR_LIMIT if no ID range is free. Takes O(pods) and reads the host's account files. */
 int runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *ret_base,
