@@ -21,7 +21,7 @@ def each_extreme(cluster, what, document, full):
 
 
 def resize(cluster, full):
-    """Resizes running pods. After each extreme, the node must still be able to return to the first size."""
+    """Resizes a running pod. After each extreme, the node must still be able to return to the first size."""
     policy = [{"resourceName": "cpu", "restartPolicy": "NotRequired"}]
     body = {"spec": {"containers": [{"name": "main", "resources": SIZES, "resizePolicy": policy}]}}
     url = PODS + "/resized"
@@ -32,16 +32,16 @@ def resize(cluster, full):
                 [status.get("resources") for status in pod["status"].get("containerStatuses", [])] == [SIZES])
 
     cluster.doing = "pods/resize"
-    cluster.call("POST", PODS, {"metadata": {"name": "resized"}, "spec": template({"resources": SIZES})["spec"]})
+    cluster.call("POST", PODS, {"metadata": {"name": "resized"}, "spec": template(body["spec"]["containers"][0])["spec"]})
     cluster.wait("the pod", is_resized)
-    statuses = []
     for extreme in each_extreme(cluster, "pods/resize", body, full):
-        statuses.append(cluster.patch(url + "/resize", "merge-patch+json", extreme)[0])
-        if statuses[-1] == 200:
-            cluster.patch(url + "/resize", "merge-patch+json", body)
+        if cluster.patch(url + "/resize", "merge-patch+json", extreme)[0] == 200:
+            status, text = cluster.patch(url + "/resize", "merge-patch+json", body)
+            if status != 200:
+                cluster.fail(f"the first size was rejected: {text[:300]}")
             cluster.wait("the first size", is_resized)
-    if 200 not in statuses:
-        cluster.fail("no resize was accepted")
+    if cluster.get(url)["metadata"]["generation"] < 10:
+        cluster.fail("few resizes were accepted")
     cluster.call("DELETE", url)
 
 
