@@ -15,5 +15,7 @@
  *
  * Fails with ERROR_UNAVAILABLE unless the volume is attached to this node. */
 json_t *core_csi_volume(const struct core *core, const char *claim_key, struct error *error);
+/* Returns false if only a CSI driver may copy the PVC `source_key` for the PVC `claim_key`. */
+bool core_may_clone_locally(const struct core *core, const char *claim_key, const char *source_key);
 
 #endif

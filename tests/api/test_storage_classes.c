@@ -214,6 +214,17 @@ static void register_driver(const char *node)
     settle();
 }
 
+START_TEST(a_snapshot_schedule_for_a_driver_gets_a_warning)
+{
+    call("POST", CLASSES, "{\"metadata\":{\"name\":\"a\"},\"provisioner\":\"a.example\"}", 201);
+    call("POST", CLAIMS, CLAIM("a", "\"storageClassName\":\"a\","), 201);
+    ck_assert_ptr_null(strstr(response.head, "Warning"));
+    patch(CLAIMS "/a",
+          "{\"metadata\":{\"annotations\":{\"shoal.dev/snapshot-schedule\":\"0 * * * *\"}}}", 200);
+    ck_assert_ptr_nonnull(strstr(response.head, "no replicas, snapshots or backups"));
+}
+END_TEST
+
 START_TEST(a_missing_driver_and_a_failed_attachment_are_problems)
 {
 #define ATTACHMENTS "/apis/storage.k8s.io/v1/volumeattachments"
@@ -254,6 +265,7 @@ int main(void)
     tcase_add_test(tcase, a_claim_has_the_size_of_the_volume_that_a_user_defined);
     tcase_add_test(tcase, a_reassigned_volume_does_not_show_the_claim_that_had_reserved_it);
     tcase_add_test(tcase, a_missing_claim_does_not_release_the_volume_of_a_driver);
+    tcase_add_test(tcase, a_snapshot_schedule_for_a_driver_gets_a_warning);
     tcase_add_test(tcase, a_missing_driver_and_a_failed_attachment_are_problems);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

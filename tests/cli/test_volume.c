@@ -272,6 +272,18 @@ START_TEST(a_failed_copy_is_rolled_back)
 }
 END_TEST
 
+START_TEST(the_volume_of_a_driver_is_neither_copied_nor_replaced)
+{
+    static const struct fake_exchange script[] = {
+        GET(CLAIMS "/db", "{\"status\":{\"phase\":\"Bound\",\"shoal\":{\"driver\":\"a.b\"}}}")};
+    struct fake_run run = _i == 0 ? FAKE_RUN(script, "volume", "snapshot", "db")
+                                  : FAKE_RUN(script, "volume", "restore", "db", "--from", "old");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "belongs to CSI driver a.b");
+    fake_run_fini(&run);
+}
+END_TEST
+
 #define ORPHAN "{\"name\":\"pvc-9\",\"bytes\":5,\"state\":\"Orphaned\",\"reason\":\"why\"}"
 #define ORPHANS                                                                                    \
     LIST("{\"node\":\"m1\",\"volumes\":[" ORPHAN "]},{\"node\":\"m2\",\"volumes\":[" ORPHAN "]}")
@@ -476,6 +488,7 @@ int main(void)
     tcase_add_test(tcase, leave_moves_volumes_to_nodes_where_their_pods_can_run);
     tcase_add_test(tcase, move_refuses_to_stop_a_pod_without_a_controller);
     tcase_add_test(tcase, a_failed_copy_is_rolled_back);
+    tcase_add_loop_test(tcase, the_volume_of_a_driver_is_neither_copied_nor_replaced, 0, 2);
     tcase_add_test(tcase, an_ambiguous_volume_is_not_deleted);
     tcase_add_test(tcase, a_volume_is_deleted_out_of_reach_of_tenants);
     tcase_add_test(tcase, failover_states_the_loss_and_waits_for_the_lease);

@@ -11,6 +11,7 @@
 #include "model/validation/canonical.h"
 #include "pvc.h"
 #include "pvc_storage.h"
+#include "shoal/csi.h"
 #include "snapshots/snapshot_tasks.h"
 #include "state/submit.h"
 #include "volume/captures.h"
@@ -250,7 +251,8 @@ static bool consider(void *context, const struct core_object *object)
     } else if (claim.source[0] != '\0' &&
                model_key_set(&source, MODEL_KIND_PERSISTENTVOLUMECLAIM, key.namespace_name,
                              claim.source) &&
-               find_source(agent, model_key_format(&source, text), &bound)) {
+               core_may_clone_locally(agent->core, object->key, model_key_format(&source, text)) &&
+               find_source(agent, text, &bound)) {
         begin_copy(clone_new(agent, object, claim.source), &bound, claim.snapshot);
     }
     model_claim_fini(&claim);

@@ -204,8 +204,10 @@ static void warn_of_class(struct api_request *request, struct bytes body)
                              core_object(request->api->host.core, key, &class) &&
                              model_class_decode(class.body).is_external;
     model_volume_policy_decode(body, (struct bytes){.data = NULL}, &policy);
-    if (is_external && policy.replicas > 0)
-        respond_warning(request, "Shoal does not replicate the volumes of a CSI driver");
+    if (is_external && (policy.replicas > 0 || policy.has_snapshot_schedule ||
+                        (policy.sets_backup && policy.backs_up)))
+        respond_warning(request, "Shoal makes no replicas, snapshots or backups of the volumes of "
+                                 "a CSI driver");
     if (!is_external && model_json_contains(body, "\"volumeAttributesClassName\":", 1))
         respond_warning(request, "spec.volumeAttributesClassName: ignored, unless the volume "
                                  "belongs to a CSI driver");

@@ -73,6 +73,8 @@ static int check_claim(struct replacement *replacement, struct error *error)
                          "it is being deleted; stop its pods, and then run `shoal restore --backup "
                          "latest pvc/%s -n %s`",
                          name, replacement->namespace_name);
+    if (volume_refuse_external(replacement->claim, error) < 0)
+        return -1;
     if (volume[0] != '\0' && !string_has_prefix(volume, "pvc-"))
         return error_set(error, ERROR_INVALID, "its volume %s was not provisioned by Shoal",
                          volume);

@@ -47,6 +47,16 @@ static bool has_ended(const json_t *pod)
     return strcmp(phase, "Succeeded") == 0 || strcmp(phase, "Failed") == 0;
 }
 
+int volume_refuse_external(const json_t *claim, struct error *error)
+{
+    const char *driver = field_text(claim, "status.shoal.driver");
+    return driver[0] == '\0' ? 0
+                             : error_set(error, ERROR_INVALID,
+                                         "the PVC belongs to CSI driver %s; use the tools of its "
+                                         "storage system",
+                                         driver);
+}
+
 bool volume_is_used(const json_t *claim, const json_t *pod)
 {
     const char *name = field_text(claim, "metadata.name");

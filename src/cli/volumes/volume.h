@@ -17,6 +17,8 @@ struct table;
 void volume_put_age(struct table *table, const char *time, wall_ms_t now_wall_ms);
 /* Returns true if the pod mounts the PVC and has not finished. */
 bool volume_is_used(const json_t *claim, const json_t *pod);
+/* Fails if the PVC's volume belongs to a CSI driver, so that Shoal cannot reach its data. */
+int volume_refuse_external(const json_t *claim, struct error *error);
 /* Finds a node's volume in `nodes`, the response to GET /shoal/v1/volumes, or returns NULL. */
 const json_t *volume_on_node(const json_t *nodes, const char *node, const char *name);
 /* Returns a new array of the volumes that no PVC is bound to. Those whose last PVC was in another

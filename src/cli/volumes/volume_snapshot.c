@@ -114,7 +114,8 @@ static int take(const struct snapshot *snapshot, struct error *error)
     json_auto_t *claim = NULL, *response = NULL;
     buf_auto_t path = BUF_INIT;
     if (resource_get(snapshot->client, &model_kind_persistentvolumeclaim, snapshot->namespace_name,
-                     snapshot->claim, &claim, error) < 0)
+                     snapshot->claim, &claim, error) < 0 ||
+        volume_refuse_external(claim, error) < 0)
         return -1;
     resource_path(&model_kind_persistentvolumeclaim, snapshot->namespace_name, NULL, &path);
     int result = !model_claim_awaits_data(claim)

@@ -15,6 +15,7 @@
 #include "model/object/volume_attachment.h"
 #include "model/object/volume_group.h"
 #include "model/validation/canonical.h"
+#include "shoal/csi.h"
 
 #define PEERS   3
 #define STORAGE "'apiVersion':'storage.k8s.io/v1',"
@@ -453,6 +454,23 @@ START_TEST(only_the_deletion_of_its_claim_releases_a_volume)
 }
 END_TEST
 
+START_TEST(a_claim_gets_no_local_copy_of_a_claim_of_another_class)
+{
+    const struct core *core = c.peers[0].core;
+    put(CLAIMS "/local",
+        "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'local','namespace':'"
+        "default'},'spec':{"
+        "'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}}}}");
+    put_claim("b", "");
+    cluster_run(&c, 2000);
+    ck_assert(!core_may_clone_locally(core, CLAIMS "/a", CLAIMS "/local"));
+    ck_assert(core_may_clone_locally(core, CLAIMS "/local", CLAIMS "/a"));
+    ck_assert(core_may_clone_locally(core, CLAIMS "/a", CLAIMS "/b"));
+    delete_object("storageclasses.storage.k8s.io//a");
+    ck_assert(!core_may_clone_locally(core, CLAIMS "/a", CLAIMS "/local"));
+}
+END_TEST
+
 START_TEST(a_claim_gets_no_local_disk_while_its_class_is_gone)
 {
     cluster_run(&c, 2000);
@@ -510,6 +528,7 @@ int main(void)
     tcase_add_test(tcase, a_restored_clone_is_bound_to_its_volume);
     tcase_add_test(tcase, a_leaving_node_stops_its_pod_before_the_replacement_is_ready);
     tcase_add_test(tcase, only_the_deletion_of_its_claim_releases_a_volume);
+    tcase_add_test(tcase, a_claim_gets_no_local_copy_of_a_claim_of_another_class);
     tcase_add_test(tcase, a_claim_gets_no_local_disk_while_its_class_is_gone);
     tcase_add_test(tcase, the_claim_of_a_statefulset_has_a_uid_of_its_own);
     suite_add_tcase(suite, tcase);

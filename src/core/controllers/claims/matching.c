@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "controllers/csi.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
@@ -176,6 +177,29 @@ static void choose_free(struct search *search, struct pv_choice *choice)
     }
 }
 
+/* The annotation tells even if the class has not reached this node, or was deleted. */
+static bool is_for_driver(const struct store_object *pvc, const struct store_object *class)
+{
+    char driver[MODEL_DRIVER_CHARS_MAX + 1];
+    (void)slice_text(slice_annotation(pvc->body, MODEL_ANNOTATION_PROVISIONER), driver,
+                     sizeof(driver));
+    return class != NULL ? model_class_decode(class->body).is_external
+                         : model_provisioner_is_external(driver);
+}
+
+/* Version 0.2.0 gave directories to the PVCs of any class. Their copies are like them. */
+bool control_may_clone_locally(const struct store *store, const char *claim_key,
+                               const char *source_key)
+{
+    const struct store_object *pvc = store_object(store, claim_key);
+    const struct store_object *source = store_object(store, source_key);
+    if (pvc == NULL || source == NULL)
+        return false;
+    const struct store_object *class = control_class_of(store, pvc);
+    return !is_for_driver(pvc, class) ||
+           (class != NULL && class == control_class_of(store, source));
+}
+
 void pv_choose(const struct control_view *view, const struct store_object *pvc,
                struct pv_choice *ret_choice)
 {
@@ -188,12 +212,8 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
     const struct store_object *class = control_class_of(view->store, pvc);
     const bool reserves_external =
         reservation != NULL && model_binding_is_external(reservation->body);
-    char driver[MODEL_DRIVER_CHARS_MAX + 1];
-    (void)slice_text(slice_annotation(pvc->body, MODEL_ANNOTATION_PROVISIONER), driver,
-                     sizeof(driver));
-    search.lacks_class = class == NULL && model_provisioner_is_external(driver);
-    search.is_external = reserves_external || search.lacks_class ||
-                         (class != NULL && model_class_decode(class->body).is_external);
+    search.lacks_class = class == NULL && is_for_driver(pvc, class);
+    search.is_external = reserves_external || is_for_driver(pvc, class);
     (void)model_uid_format(pvc->uid, search.uid);
     model_binding_volume_name(pvc->uid, search.own_volume);
     ret_choice->size_bytes = search.pvc.size_bytes;

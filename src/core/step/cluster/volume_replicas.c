@@ -23,6 +23,11 @@ json_t *core_csi_volume(const struct core *core, const char *claim_key, struct e
                               is_known ? self.record->name : bytes_of_string(""), error);
 }
 
+bool core_may_clone_locally(const struct core *core, const char *claim_key, const char *source_key)
+{
+    return control_may_clone_locally(core->store, claim_key, source_key);
+}
+
 void core_volume_policy(const struct core *core, const struct core_object *claim,
                         struct model_volume_policy *ret_policy)
 {

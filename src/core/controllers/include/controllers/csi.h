@@ -8,6 +8,9 @@
 /* Implements `core_csi_volume`. `node_name` is this node's. */
 json_t *control_csi_volume(const struct control *control, const struct store *store,
                            const char *claim_key, struct bytes node_name, struct error *error);
+/* Implements `core_may_clone_locally`. */
+bool control_may_clone_locally(const struct store *store, const char *claim_key,
+                               const char *source_key);
 /* Returns true for an external PersistentVolume whose PVC exists. Its deletion has to wait. */
 bool control_pv_is_bound(const struct store *store, const struct store_object *object);
 
