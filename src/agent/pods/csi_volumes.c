@@ -128,10 +128,10 @@ static int add_pod(struct agent *agent, const struct podspec *podspec,
                    struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
-    (void)json_object_update_new(request,
-                                 json_pack("{s:s, s:s, s:s}", "podID", podspec->id, "podUID",
-                                           podspec->facts.pod_uid, "fsGroupPolicy",
-                                           field_text(driver, "spec.fsGroupPolicy")));
+    (void)json_object_update_new(
+        request, json_pack("{s:s, s:s, s:s, s:s}", "tenant", spec->namespace_name, "podID",
+                           podspec->id, "podUID", podspec->facts.pod_uid, "fsGroupPolicy",
+                           field_text(driver, "spec.fsGroupPolicy")));
     if (spec->fs_group != MODEL_ID_NONE)
         (void)json_object_set_new(request, "fsGroup", json_integer(spec->fs_group));
     if (field_true(driver, "spec.podInfoOnMount"))

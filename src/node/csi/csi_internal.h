@@ -90,7 +90,6 @@ struct csi {
     LIST_HEAD(, csi_plugin) plugins; /* The newest is first. */
     LIST_HEAD(, csi_volume) volumes;
     LIST_HEAD(, csi_group_task) group_tasks;
-    size_t mounts_count;
     size_t writes_count; /* Threads that write or remove a record. */
     uv_timer_t timer;
     uv_fs_event_t watch;

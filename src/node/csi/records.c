@@ -51,12 +51,12 @@ json_t *csi_record_new(const json_t *request, const char *owner)
     buf_append_text(&handle, is_inline ? "csi-" : field_text(request, "volumeHandle"));
     if (is_inline)
         append_sha256(buf_text(&seed), &handle);
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s}", CSI_RECORD_DRIVER,
-                     field_text(request, "driver"), CSI_RECORD_HANDLE, buf_text(&handle),
-                     CSI_RECORD_NAME, field_text(request, "name"), "volumeLifecycleMode",
-                     is_inline ? "Ephemeral" : "Persistent", CSI_RECORD_CLAIM,
-                     field_text(request, "claim"), CSI_RECORD_OWNER, owner, CSI_RECORD_POD,
-                     field_text(request, "podID"));
+    return json_pack(
+        "{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", CSI_RECORD_DRIVER,
+        field_text(request, "driver"), CSI_RECORD_HANDLE, buf_text(&handle), CSI_RECORD_NAME,
+        field_text(request, "name"), "volumeLifecycleMode", is_inline ? "Ephemeral" : "Persistent",
+        CSI_RECORD_CLAIM, field_text(request, "claim"), CSI_RECORD_OWNER, owner, CSI_RECORD_POD,
+        field_text(request, "podID"), CSI_RECORD_TENANT, field_text(request, "tenant"));
 }
 
 void csi_target_path(const char *dir, const char *pod_uid, const char *name, struct buf *path)

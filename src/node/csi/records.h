@@ -23,6 +23,7 @@
 #define CSI_RECORD_NAME   "specVolID"
 #define CSI_RECORD_CLAIM  "shoalClaim"
 #define CSI_RECORD_OWNER  "shoalOwner"
+#define CSI_RECORD_TENANT "shoalTenant"
 #define CSI_RECORD_POD    "shoalPodID" /* Absent for a staging path. */
 
 /* Returns the new record of a request's target path. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/share.h"
 #include "csi_internal.h"
 #include "messages.h"
 #include "model/encoding/json_field.h"
@@ -49,7 +50,6 @@ static struct csi_mount *add_target(struct csi_volume *volume, const char *path,
     mount->target = (struct csi_point){.path = mem_strdup(path), .record = json_incref(record)};
     mount->is_needed = true;
     LIST_INSERT_HEAD(&volume->mounts, mount, in_volume);
-    volume->csi->mounts_count++;
     return mount;
 }
 
@@ -62,7 +62,6 @@ static void point_fini(struct csi_point *point)
 static void free_mount(struct csi_volume *volume, struct csi_mount *mount)
 {
     LIST_REMOVE(mount, in_volume);
-    volume->csi->mounts_count--;
     volume->csi->has_changed = true;
     point_fini(&mount->target);
     json_decref(mount->request);
@@ -168,6 +167,17 @@ static bool is_mount_of(const struct csi_mount *mount, const json_t *record)
            has_same(mount->target.record, record, CSI_RECORD_DRIVER);
 }
 
+static bool has_room(const struct csi *csi, const json_t *record)
+{
+    const struct csi_volume *volume;
+    const struct csi_mount *mount;
+    struct share_usage share = {0};
+    LIST_FOREACH (volume, &csi->volumes, in_csi)
+        LIST_FOREACH (mount, &volume->mounts, in_volume)
+            share_count(&share, has_same(mount->target.record, record, CSI_RECORD_TENANT));
+    return share_fits(MOUNTS_MAX, share, 1);
+}
+
 static void replace_request(json_t **slot, const json_t *request)
 {
     json_decref(*slot);
@@ -199,9 +209,9 @@ int csi_publish(struct csi *csi, const json_t *request, struct error *error)
         return error_set(error, ERROR_INVALID, "the name of the CSI driver is invalid");
     if (mount != NULL && !(mount->is_needed && is_mount_of(mount, record)))
         return error_set(error, ERROR_UNAVAILABLE, "%s is still in use", buf_text(&path));
-    if (mount == NULL && csi->mounts_count >= MOUNTS_MAX)
-        return error_set(error, ERROR_LIMIT, "a node can have at most %d mounts of CSI volumes",
-                         MOUNTS_MAX);
+    if (mount == NULL && !has_room(csi, record))
+        return error_set(error, ERROR_LIMIT,
+                         "the namespace has too many mounts of CSI volumes on this node");
     struct csi_volume *volume = ensure_volume(csi, record);
     if (mount == NULL)
         mount = add_target(volume, buf_text(&path), record);

@@ -451,6 +451,21 @@ START_TEST(a_mounted_volume_is_expanded_once_and_republished_on_request)
 }
 END_TEST
 
+START_TEST(a_tenant_cannot_take_all_mounts)
+{
+    json_auto_t *request = request_of("a");
+    struct error error = ERROR_INIT;
+    size_t count = 0;
+    (void)json_object_set_new(request, "tenant", json_string("greedy"));
+    while (error.code != ERROR_LIMIT) {
+        (void)json_object_set_new(request, "podUID", json_sprintf("%zu", count++));
+        ck_assert_int_lt(csi_publish(csi, request, &error), 0);
+    }
+    ck_assert_uint_eq(count, 2048 + 1);
+    ck_assert_ptr_nonnull(strstr(publish("b"), "is not registered"));
+}
+END_TEST
+
 START_TEST(only_known_types_count_as_network_file_systems)
 {
     static const char *const types[] = {"nfs4", "fuse.rclone", "fuseblk", "ext4", "btrfs"};
@@ -505,6 +520,7 @@ int main(void)
         tcase_add_test(tcase, a_file_system_that_refuses_fs_group_is_still_usable);
     }
     tcase_add_test(tcase, a_mounted_volume_is_expanded_once_and_republished_on_request);
+    tcase_add_test(tcase, a_tenant_cannot_take_all_mounts);
     tcase_add_loop_test(tcase, only_known_types_count_as_network_file_systems, 0, 5);
     tcase_add_loop_test(tcase, a_registrar_learns_that_its_driver_is_rejected, 0, 2);
     tcase_add_test(tcase, the_name_of_a_driver_cannot_leave_its_directory);

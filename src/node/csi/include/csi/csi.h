@@ -8,6 +8,7 @@
  *   driver, podID, podUID   The ID identifies the pod to the caller, and the UID to the driver.
  *   name                    Of the PersistentVolume, or of the pod's volume if it is inline.
  *   claim                   The key of the PVC, or "" for an inline volume.
+ *   tenant                  Each gets a share of the node's mounts (base/share.h).
  *   volumeHandle, fsType, volumeAttributes, accessModes, mountOptions, readOnly
  *                           As in the PersistentVolume. An inline volume has no handle.
  *   publishContext          The attachment's metadata.
