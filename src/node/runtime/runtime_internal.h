@@ -62,7 +62,7 @@ enum container_stage {
     CONTAINER_DONE,
 };
 
-enum stop_stage { STOP_NOT, STOP_REQUESTS, STOP_HOOK, STOP_TERM, STOP_KILL };
+enum stop_stage { STOP_NOT, STOP_LAUNCH, STOP_REQUESTS, STOP_HOOK, STOP_TERM, STOP_KILL };
 
 /* A container's exit status, kept while a worker job checks its cgroup for OOM kills. */
 struct container_exit {
@@ -335,6 +335,8 @@ struct container_size resize_actual_size(const struct managed_container *contain
 
 /* lifecycle/stop.c */
 void container_stop(struct managed_container *container, uint32_t grace_ms);
+/* Continues a stop that was requested while the container started, if any. */
+void container_stop_launched(struct managed_container *container);
 void container_stop_expired(struct managed_container *container);
 /* Resends the stop signal after reconnecting to the shim. */
 void container_stop_again(struct managed_container *container);

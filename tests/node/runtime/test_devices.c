@@ -152,6 +152,45 @@ START_TEST(a_hook_is_killed_at_its_timeout)
 }
 END_TEST
 
+/* Stops pod 1 while a hook holds up its start. The hook ends once the note "go" exists. */
+static void stop_during_start(struct rig_spec *spec, uint32_t grace_ms)
+{
+    add_hook(spec, RUNTIME_HOOK_CREATE_RUNTIME,
+             "touch $DIR/began; until test -e $DIR/go; do sleep 0.02; done");
+    rig_start(&rig, spec);
+    while (access(path_of(rig.dir, "began"), F_OK) < 0) {
+        uv_run(&rig.loop, UV_RUN_NOWAIT);
+        usleep(1000);
+    }
+    rig_stop(&rig, 1, grace_ms);
+}
+
+START_TEST(a_container_that_is_stopped_while_it_starts_gets_its_signal)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "trap 'exit 7' TERM; while :; do sleep 0.02; done");
+    stop_during_start(&spec, RIG_WAIT_MS);
+    ck_assert_int_eq(mkdir(path_of(rig.dir, "go"), 0700), 0);
+    rig_wait_gone(&rig, 1);
+    ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].last.exit_code, 7);
+}
+END_TEST
+
+START_TEST(a_start_that_outlasts_the_grace_period_is_no_start_error)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "true");
+    stop_during_start(&spec, _i == 0 ? 0 : 100);
+    rig_wait_terminated(&rig, 1);
+    ck_assert_int_eq(mkdir(path_of(rig.dir, "go"), 0700), 0);
+    rig_wait_gone(&rig, 1);
+    const struct runtime_termination *end = &rig_pod(&rig, 1)->containers[0].last;
+    ck_assert_str_eq(end->message, "the container was stopped before its program had started");
+    ck_assert_str_eq(end->reason, "Error");
+    ck_assert_int_eq(end->exit_code, 137);
+}
+END_TEST
+
 START_TEST(a_hook_of_the_image_cannot_reach_the_host)
 {
     static const char *const ptrace[] = {"SYS_PTRACE"};
@@ -277,6 +316,8 @@ static Suite *suite(void)
     tcase_add_loop_test(c, hooks_run_in_order_and_in_their_namespaces, 0, 2);
     tcase_add_loop_test(c, a_failed_hook_prevents_the_start, 0, RUNTIME_HOOK_POSTSTART);
     tcase_add_test(c, a_hook_is_killed_at_its_timeout);
+    tcase_add_test(c, a_container_that_is_stopped_while_it_starts_gets_its_signal);
+    tcase_add_loop_test(c, a_start_that_outlasts_the_grace_period_is_no_start_error, 0, 2);
     tcase_add_test(c, a_hook_of_the_image_cannot_reach_the_host);
     tcase_add_loop_test(c, the_linker_cache_cannot_be_redirected, 0, 2);
     tcase_add_test(c, a_linker_cache_that_is_a_fifo_is_rejected);

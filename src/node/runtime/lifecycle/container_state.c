@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <sys/wait.h>
+
 #include "base/assert.h"
 #include "base/memory.h"
 #include "policy/pod_phase.h"
@@ -156,7 +158,8 @@ void container_set_running(struct managed_container *container, pid_t pid,
         container->started_wall_ms = started_wall_ms;
     if (container->stop == STOP_NOT)
         deadline_cancel(&runtime_of(container)->deadlines, &container->timer);
-    probes_start(container, pid == 0);
+    probes_start(container, pid == 0 && container->stop == STOP_NOT);
+    container_stop_launched(container);
     managed_pod_mark_dirty(container->pod);
     resize_check(container->pod);
 }
@@ -188,10 +191,15 @@ static void record_exit(struct managed_container *container, bool had_oom_kills,
     struct runtime_termination *last = &record->last;
     const struct container_exit *end = &container->end;
     *last = (struct runtime_termination){.finished_wall_ms = end->wall_ms};
-    if (end->never_started) {
+    if (end->never_started && end->killed_by_us && WIFSIGNALED(end->wait_status)) {
+        decide_termination(end->wait_status, had_oom_kills, true, last);
+        snprintf(last->message, sizeof(last->message),
+                 "the container was stopped before its program had started");
+    } else if (end->never_started) {
         last->exit_code = 128;
         snprintf(last->reason, sizeof(last->reason), "StartError");
-        snprintf(last->message, sizeof(last->message), "%s", end->message);
+        snprintf(last->message, sizeof(last->message), "%s",
+                 container->stop_reason[0] != 0 ? container->stop_reason : end->message);
     } else {
         decide_termination(end->wait_status, had_oom_kills, end->killed_by_us, last);
         last->started_wall_ms = container->started_wall_ms;
@@ -327,6 +335,12 @@ static void on_timer(void *user)
             container_start(container);
         return;
     case CONTAINER_LAUNCH:
+        if (container->stop != STOP_NOT) {
+            container_stop_expired(container);
+            return;
+        }
+        snprintf(container->stop_reason, sizeof(container->stop_reason),
+                 "the program did not start within %d s", RUNTIME_START_MS_MAX / 1000);
         call_signal(container, SIGKILL);
         return;
     case CONTAINER_RUN:

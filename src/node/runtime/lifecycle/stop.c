@@ -139,6 +139,27 @@ static void begin(struct managed_container *container, uint32_t grace_ms)
         continue_stop(container);
 }
 
+/* The program may already run, so it must get its hook and its signal. Until then, only the end of
+ * the grace period kills the container. */
+static void await_launch(struct managed_container *container, uint32_t grace_ms)
+{
+    const uint64_t deadline_ms = now_ms(container) + grace_ms;
+    if (container->stop != STOP_NOT && container->stop_deadline_ms <= deadline_ms)
+        return;
+    container->stop_deadline_ms = deadline_ms;
+    if (container->stop != STOP_KILL) {
+        container->stop = STOP_LAUNCH;
+        arm(container);
+    }
+}
+
+void container_stop_launched(struct managed_container *container)
+{
+    const uint64_t now = now_ms(container), deadline_ms = container->stop_deadline_ms;
+    if (container->stop == STOP_LAUNCH)
+        begin(container, deadline_ms > now ? (uint32_t)(deadline_ms - now) : 0);
+}
+
 void container_stop(struct managed_container *container, uint32_t grace_ms)
 {
     switch (container->stage) {
@@ -153,7 +174,7 @@ void container_stop(struct managed_container *container, uint32_t grace_ms)
         container->stage = CONTAINER_DONE;
         return;
     case CONTAINER_LAUNCH:
-        send_kill(container);
+        await_launch(container, grace_ms);
         return;
     case CONTAINER_RUN:
         if (container->stop == STOP_NOT) {
