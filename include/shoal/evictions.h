@@ -6,6 +6,9 @@
 #include "model/decode/disruption_budget.h"
 #include "shoal/core.h"
 
+/* The `grace_ms` of a deletion with a grace period of 0. Its reply waits until the pod is gone. */
+#define CORE_GRACE_FORCED_MS 1
+
 /* The eviction of a scheduled pod that exactly one budget selects. */
 struct eviction {
     uint8_t pod_uid[16], budget_uid[16];

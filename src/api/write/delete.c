@@ -10,6 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
 #include "request/failures.h"
+#include "shoal/evictions.h"
 #include "shoal/quarantine.h"
 #include "write.h"
 
@@ -74,8 +75,8 @@ bool delete_options_read(struct api_request *request, const struct model_kind_in
         !parse_grace(request, json, &grace_s) ||
         !parse_propagation(request, kind, json, ret_options))
         return false;
-    if (grace_s >= 0) /* Use 1 ms for "immediately", because 0 selects the pod's default. */
-        ret_options->grace_ms = grace_s > 0 ? (uint32_t)grace_s * 1000 : 1;
+    if (grace_s >= 0)
+        ret_options->grace_ms = grace_s > 0 ? (uint32_t)grace_s * 1000 : CORE_GRACE_FORCED_MS;
     ret_options->dry_run = json_array_size(json_object_get(json, "dryRun")) > 0;
     return true;
 }

@@ -84,6 +84,7 @@ struct submissions {
 struct ack;
 struct confirmation;
 struct deferred_write;
+struct pod_deletion;
 struct withdrawal;
 
 /* See replication/clock_samples.c. A "base" is a wall time minus this node's boot time. */
@@ -284,6 +285,8 @@ struct core {
     /* Writes that wait for a version that their client has seen but this node lacks. */
     struct deferred_write *deferred_write;
     size_t deferred_count, deferred_capacity;
+    struct pod_deletion *pod_deletions; /* Replies that wait for a pod's node. */
+    size_t pod_deletions_count, pod_deletions_capacity;
     struct commits *commits; /* Writes that wait for their coordinator (writes/commits.h). */
     struct datagram_outbox outbox;
     bool releasing; /* Deferred writes are being retried. */
@@ -581,6 +584,14 @@ void request_take(struct core *core, const struct core_request *request);
 void volume_requests_take(struct core *core, const struct core_request *request);
 void volume_requests_settle(struct core *core);
 
+/* ---- writes/pod_deletions.c */
+/* Makes the reply wait, if the request is a client's deletion of a pod that has a node. */
+void pod_deletions_add(struct core *core, const struct core_request *request, bool has_object);
+/* Takes such replies out of the effects from index `first` on, and adds those that are due. */
+void pod_deletions_settle(struct core *core, size_t first);
+boot_ms_t pod_deletions_deadline(const struct core *core);
+void pod_deletions_fini(struct core *core);
+
 /* ---- writes/deferred.c: writes based on a version that has not arrived yet */
 /* Defers the request if it depends on a version that has not arrived, and then returns true.
  * `current` is the stored object, or NULL. */
@@ -724,6 +735,21 @@ int request_check_features(const struct core *core, const struct core_request *r
                            struct error *error);
 /* Replies once all writes so far are durable. Takes ownership of `payload`. */
 void reply_when_durable(struct core *core, uint64_t request, struct buf *payload);
+struct pod_search {
+    struct bytes name;
+    bool found;
+    bool is_of_workload; /* It is not a standalone Pod. */
+    uint64_t node;
+    uint8_t pod_uid[16];
+};
+/* Finds the pod with the key "pods/NAMESPACE/NAME" on any node. */
+bool request_find_pod(const struct core *core, const struct core_request *request,
+                      struct pod_search *ret_search);
+/* Asks the pod's node to stop the pod. `record`, if not empty, is sent ahead of the request. */
+void request_stop_pod(struct core *core, const struct pod_search *pod,
+                      const struct core_request *request, struct bytes record);
+/* Records the deletion of a pod whose slot waits for its node. Returns false on failure. */
+bool request_evict_awaited(struct core *core, const struct pod_search *pod);
 bool request_evict_pod(struct core *core, const struct core_request *request);
 void replies_release(struct core *core);
 

@@ -62,6 +62,7 @@ step_lib = static_library('step', combine ? units : files(
     'writes/coordinator.c',
     'writes/deferred.c',
     'writes/local_write.c',
+    'writes/pod_deletions.c',
     'writes/pod_queries.c',
     'writes/quota_charges.c',
     'writes/requests.c',

@@ -109,6 +109,7 @@ void core_free(struct core *core)
     cluster_controllers_fini(core);
     acks_fini(core);
     deferred_fini(core);
+    pod_deletions_fini(core);
     commits_free(core->commits);
     for (size_t i = 0; i < core->resumables_count; i++)
         buf_fini(&core->resumables[i].encoded);
@@ -612,6 +613,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     if (event->kind == EVENT_TIMER || core->outbox.is_urgent)
         datagram_outbox_flush(core);
     commits_leave_trail(core);
+    pod_deletions_settle(core, first);
     submissions_settle(core, first);
     if (event->traces_messages)
         protocol_trace_effects(core, first);
@@ -645,6 +647,7 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = min_u64(deadline, leaving_deadline(core));
     deadline = min_u64(deadline, shutdown_deadline(core));
     deadline = min_u64(deadline, deferred_deadline(core));
+    deadline = min_u64(deadline, pod_deletions_deadline(core));
     deadline = min_u64(deadline, commits_deadline(core));
     deadline = min_u64(deadline, withdrawals_deadline(core));
     deadline = min_u64(deadline, keys_deadline(core));

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster.h"
+#include "shoal/evictions.h"
 #include "shoal/shutdown.h"
 
 #define WEB         "deployments.apps/default/web"
@@ -383,6 +384,122 @@ START_TEST(a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk)
 }
 END_TEST
 
+/* Runs the Deployment, and returns a peer other than that of the first pod. */
+static size_t run_web(struct pods *pods, size_t *ret_host)
+{
+    start(3, CORE_PROFILE_LAN);
+    c.pods_run = true;
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 3000);
+    core_each_assignment(c.peers[0].core, note_pod, pods);
+    for (*ret_host = 0; c.peers[*ret_host].node != pods->nodes[0];)
+        ++*ret_host;
+    return (*ret_host + 1) % 3;
+}
+
+static uint64_t delete_pod(size_t peer, const char *key, uint32_t grace_ms)
+{
+    const struct core_request request = {.id = ++c.requests,
+                                         .verb = CORE_DELETE,
+                                         .key = key,
+                                         .commit = CORE_COMMIT_COORDINATED,
+                                         .grace_ms = grace_ms};
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_REQUEST, .request = request});
+    return request.id;
+}
+
+static enum error_code await_reply(uint64_t request, uint64_t at_most_ms)
+{
+    for (uint64_t ms = 0; cluster_response(&c, request) == NULL; ms++) {
+        ck_assert_uint_lt(ms, at_most_ms);
+        cluster_run(&c, 1);
+    }
+    return cluster_response(&c, request)->code;
+}
+
+static bool copy_pod(void *context, const struct wire_assignment *assignment)
+{
+    *(struct wire_assignment *)context = *assignment;
+    return false;
+}
+
+/* The forced deletion is the second run. */
+START_TEST(a_deletion_is_shown_before_its_reply)
+{
+    struct pods pods = {.count = 0};
+    struct wire_assignment pod;
+    size_t host;
+    const size_t via = run_web(&pods, &host);
+    core_each_assignment(c.peers[0].core, copy_pod, &pod);
+    c.pods_linger = _i == 0;
+    const uint64_t request = delete_pod(via, pods.keys[0], _i == 0 ? 0 : CORE_GRACE_FORCED_MS);
+    ck_assert_int_eq(await_reply(request, _i == 0 ? 500 : 2000), ERROR_NONE);
+    const struct wire_assignment *shown = core_assignment_of_pod(c.peers[via].core, pod.pod_uid);
+    ck_assert(_i == 0 ? shown->state == WIRE_ASSIGNMENT_STATE_STOPPING && !shown->ready
+                      : shown == NULL);
+    cluster_fini(&c);
+}
+END_TEST
+
+START_TEST(a_forced_deletion_waits_only_briefly_for_a_pod_that_hangs)
+{
+    struct pods pods = {.count = 0};
+    size_t host;
+    const size_t via = run_web(&pods, &host);
+    c.pods_linger = true;
+    const uint64_t request = delete_pod(via, pods.keys[0], CORE_GRACE_FORCED_MS);
+    cluster_run(&c, 4000);
+    ck_assert_ptr_null(cluster_response(&c, request));
+    ck_assert_int_eq(await_reply(request, 2000), ERROR_NONE);
+    cluster_fini(&c);
+}
+END_TEST
+
+/* The third peer keeps the pod's node alive. In the second run, the link stays down. */
+START_TEST(a_deletion_that_does_not_reach_the_node_is_repeated_or_fails)
+{
+    struct pods pods = {.count = 0};
+    size_t host;
+    const size_t via = run_web(&pods, &host);
+    cluster_cut(&c, via, host, true);
+    const uint64_t request = delete_pod(via, pods.keys[0], 0);
+    cluster_run(&c, 500);
+    cluster_cut(&c, via, host, _i == 1);
+    ck_assert_int_eq(await_reply(request, 21000), _i == 0 ? ERROR_NONE : ERROR_UNAVAILABLE);
+    cluster_run(&c, 5000);
+    ck_assert_uint_eq(c.peers[host].pods_stopped, _i == 0);
+    cluster_fini(&c);
+}
+END_TEST
+
+START_TEST(a_deletion_waits_for_an_agent_that_restarts)
+{
+    struct pods pods = {.count = 0};
+    size_t host;
+    const size_t via = run_web(&pods, &host);
+    const struct event refusal = {
+        .kind = EVENT_UNREACHABLE,
+        .refused = true,
+        .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, (uint8_t)(host + 1)}, .port = 7600}};
+    for (size_t i = 1; i < 3; i++)
+        cluster_cut(&c, host, (host + i) % 3, true);
+    for (int ms = 0; status_of(via, host) != CORE_MEMBER_DEAD; ms++) {
+        ck_assert_int_lt(ms, 1000);
+        cluster_step(&c, (host + 1 + (size_t)ms % 2) % 3, &refusal);
+        cluster_run(&c, 1);
+    }
+    const uint64_t request = delete_pod(via, pods.keys[0], 0);
+    cluster_run(&c, 100);
+    ck_assert_ptr_null(cluster_response(&c, request));
+    for (size_t i = 1; i < 3; i++)
+        cluster_cut(&c, host, (host + i) % 3, false);
+    ck_assert_int_eq(await_reply(request, 3000), ERROR_NONE);
+    cluster_run(&c, 5000);
+    ck_assert_uint_ge(c.peers[host].pods_stopped, 1);
+    cluster_fini(&c);
+}
+END_TEST
+
 /* ---- message tracing */
 
 START_TEST(messages_are_traced_only_while_watched)
@@ -699,6 +816,10 @@ int main(void)
     tcase_add_test(tcase, a_damaged_disk_is_rejected_in_every_table);
     tcase_add_test(tcase, a_pod_with_a_foreign_tag_is_stopped);
     tcase_add_test(tcase, one_pod_is_deleted_wherever_it_runs);
+    tcase_add_loop_test(tcase, a_deletion_is_shown_before_its_reply, 0, 2);
+    tcase_add_test(tcase, a_forced_deletion_waits_only_briefly_for_a_pod_that_hangs);
+    tcase_add_test(tcase, a_deletion_waits_for_an_agent_that_restarts);
+    tcase_add_loop_test(tcase, a_deletion_that_does_not_reach_the_node_is_repeated_or_fails, 0, 2);
     tcase_add_test(tcase, a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk);
     tcase_add_test(tcase, messages_are_traced_only_while_watched);
     tcase_add_test(tcase, round_trip_times_are_learned);

@@ -64,14 +64,6 @@ void replies_release(struct core *core)
 
 /* ---- Deleting one pod of a workload: its node stops it, and the slot is filled again */
 
-struct pod_search {
-    struct bytes name;
-    bool found;
-    bool is_of_workload; /* It is not a standalone Pod. */
-    uint64_t node;
-    uint8_t pod_uid[16];
-};
-
 static bool match_pod(void *context, const struct wire_assignment *assignment)
 {
     struct pod_search *search = context;
@@ -85,9 +77,8 @@ static bool match_pod(void *context, const struct wire_assignment *assignment)
     return false;
 }
 
-/* Finds the pod with the key "pods/NAMESPACE/NAME" on any node. */
-static bool find_pod(const struct core *core, const struct core_request *request,
-                     struct pod_search *ret_search)
+bool request_find_pod(const struct core *core, const struct core_request *request,
+                      struct pod_search *ret_search)
 {
     struct model_key key;
     if (!model_key_parse(request->key, &key) || !model_kind_info(key.kind)->standalone)
@@ -97,9 +88,8 @@ static bool find_pod(const struct core *core, const struct core_request *request
     return ret_search->found;
 }
 
-/* Asks the pod's node to stop the pod. `record`, if not empty, is sent ahead of the request. */
-static void stop_pod(struct core *core, const struct pod_search *pod,
-                     const struct core_request *request, struct bytes record)
+void request_stop_pod(struct core *core, const struct pod_search *pod,
+                      const struct core_request *request, struct bytes record)
 {
     struct wire_evict evict = {.grace_ms = request->grace_ms, .evicts = request->evicts};
     struct address address;
@@ -117,7 +107,7 @@ static void stop_pod(struct core *core, const struct pod_search *pod,
     }
 }
 
-static bool evict_awaited(struct core *core, const struct pod_search *pod)
+bool request_evict_awaited(struct core *core, const struct pod_search *pod)
 {
     struct control_view view = control_view_of(core);
     return control_evict_awaited(core->control, &view, pod->node, pod->pod_uid,
@@ -128,7 +118,7 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
 {
     struct pod_search pod;
     struct error error = ERROR_INIT;
-    if (!find_pod(core, request, &pod))
+    if (!request_find_pod(core, request, &pod))
         return false;
     if (request->precondition_uid != NULL &&
         memcmp(request->precondition_uid, pod.pod_uid, sizeof(pod.pod_uid)) != 0) {
@@ -139,7 +129,7 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
         return true;
     }
     if (!request->dry_run && !store_assignment_is_awaited(core->store, pod.node, pod.pod_uid)) {
-        stop_pod(core, &pod, request, (struct bytes){.data = NULL});
+        request_stop_pod(core, &pod, request, (struct bytes){.data = NULL});
         /* After a crash, the next agent would adopt the pod unless its stop is on the disk. */
         if (pod.node == core->node && core->replies_count < REPLIES_MAX) {
             struct buf payload = BUF_INIT;
@@ -147,7 +137,7 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
             replies_release(core);
             return true;
         }
-    } else if (!request->dry_run && !evict_awaited(core, &pod)) {
+    } else if (!request->dry_run && !request_evict_awaited(core, &pod)) {
         (void)error_set(&error, ERROR_UNAVAILABLE,
                         "the pod's node is unreachable, and this node cannot record the deletion; "
                         "see shoal status");
@@ -164,12 +154,12 @@ static void stop_deleted_pod(struct core *core, const struct core_request *reque
                              struct bytes record)
 {
     struct pod_search pod;
-    if (request->verb != CORE_DELETE || !find_pod(core, request, &pod))
+    if (request->verb != CORE_DELETE || !request_find_pod(core, request, &pod))
         return;
     if (pod.is_of_workload && store_assignment_is_awaited(core->store, pod.node, pod.pod_uid))
-        (void)evict_awaited(core, &pod);
+        (void)request_evict_awaited(core, &pod);
     else if (request->grace_ms != 0 || request->evicts)
-        stop_pod(core, &pod, request, record);
+        request_stop_pod(core, &pod, request, record);
 }
 
 bool request_queue_is_full(const struct core *core, const struct core_request *request,

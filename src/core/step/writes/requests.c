@@ -53,6 +53,7 @@ void request_take(struct core *core, const struct core_request *request)
     const struct store_object *current = store_raw_object(core->store, request->key);
     if (deferred_take(core, request, current))
         return;
+    pod_deletions_add(core, request, current != NULL);
     if (request->verb == CORE_DELETE && current == NULL && request_evict_pod(core, request))
         return;
     if (!commits_are_needed(core, request))
