@@ -193,6 +193,65 @@ START_TEST(quotas_and_limit_ranges_apply)
 }
 END_TEST
 
+static void put_quota_of_4(void)
+{
+    request("POST", CORE "/resourcequotas",
+            "{'metadata':{'name':'q'},'spec':{'hard':{'requests.cpu':'4'}}}", 201);
+}
+
+START_TEST(a_resize_waits_for_the_quota_of_a_terminating_pod)
+{
+    uint8_t other_uid[16];
+    create(owners[_i].url, owners[_i].body);
+    put_quota_of_4();
+    request("POST", PODS, POD("x", MAIN(CPU("2"))), 201);
+    request("GET", PODS, NULL, 200);
+    memcpy(other_uid, rig.pod_uid, sizeof(other_uid));
+    rig.pods_linger = true;
+    request("DELETE", PODS "/x", NULL, 200);
+    request("PATCH", resize_url, TO("3"), 200);
+    expect_state("2/2 3 2 2 Deferred");
+    ck_assert_ptr_nonnull(strstr(response.text, "requests.cpu in ResourceQuota q"));
+    request("PATCH", resize_url, TO("1"), 200);
+    expect_state("3/3 1 1 2 InProgress");
+    request("PATCH", resize_url, TO("4"), 200);
+    expect_state("4/4 4 1 2 Deferred InProgress");
+    memcpy(rig.pod_uid, other_uid, sizeof(other_uid));
+    rig_report(&rig, &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RELEASED});
+    expect_state("4/4 4 4 2 InProgress");
+}
+END_TEST
+
+START_TEST(a_terminating_pod_holds_the_quota_that_it_grew_into)
+{
+    create(owners[_i].url, owners[_i].body);
+    put_quota_of_4();
+    request("PATCH", resize_url, TO("4"), 200);
+    expect_state("2/2 4 4 2 InProgress");
+    report_cpu(4000, "");
+    rig.pods_linger = true;
+    request("DELETE", pod_url, NULL, 200);
+    request("POST", PODS, POD("x", MAIN(CPU("1"))), 201);
+    request("GET", PODS "/x", NULL, 200);
+    ck_assert_str_eq(at(&response, "status.reason"), "ExceededQuota");
+    ck_assert_uint_eq(starts_count, 1);
+}
+END_TEST
+
+START_TEST(a_new_image_does_not_cost_a_pod_with_a_pending_resize_its_node)
+{
+    static const char image[] = "{'spec':{'containers':[{'name':'main','image':'web:2'}]}}";
+    create(owners[_i].url, owners[_i].body);
+    request("PATCH", resize_url, TO("9"), 200);
+    request("PATCH", pod_url, "{'metadata':{'labels':{'x':'y'}}}", 200);
+    request("PATCH", pod_url, image, _i == 0 ? 422 : 200);
+    request("GET", pod_url, NULL, 200);
+    ck_assert_uint_eq(starts_count, stops_count + 1);
+    request("PATCH", resize_url, TO("2"), 200);
+    request("PATCH", pod_url, image, 200);
+}
+END_TEST
+
 START_TEST(only_cpu_and_memory_change)
 {
     static const char *const rejected[] = {
@@ -291,6 +350,10 @@ int main(void)
     tcase_add_loop_test(tcase, a_pod_is_resized_without_a_restart, 0, OWNERS);
     tcase_add_loop_test(tcase, a_resize_waits_for_room_and_holds_both_sizes, 0, 2);
     tcase_add_loop_test(tcase, quotas_and_limit_ranges_apply, 0, 2);
+    tcase_add_loop_test(tcase, a_resize_waits_for_the_quota_of_a_terminating_pod, 0, 2);
+    tcase_add_loop_test(tcase, a_terminating_pod_holds_the_quota_that_it_grew_into, 0, 2);
+    tcase_add_loop_test(tcase, a_new_image_does_not_cost_a_pod_with_a_pending_resize_its_node, 0,
+                        2);
     tcase_add_loop_test(tcase, only_cpu_and_memory_change, 0, 2);
     tcase_add_test(tcase, a_new_image_keeps_the_size_and_a_new_pod_does_not);
     tcase_add_test(tcase, pod_level_resources_count_instead_of_those_of_containers);

@@ -8,7 +8,10 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "field_validation.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/mirror.h"
+#include "model/pod/scheduling.h"
 #include "model/pod/sizes.h"
 #include "strategies/namespace_lifecycle.h"
 #include "strategies/strategies.h"
@@ -74,6 +77,24 @@ bool write_is_resize(const struct api_request *request)
     return strcmp(request->url.subresource, "resize") == 0;
 }
 
+/* A standalone Pod with a new image is placed again, with the sizes in its spec. Its node has no
+ * room for those while a resize is pending, so the pod would be lost. */
+static bool keeps_its_place(struct api_request *request, struct bytes before, struct bytes after)
+{
+    const struct model_key *key = &request->write->object.key;
+    struct wire_assignment assignment;
+    if (!model_kind_info(key->kind)->standalone || model_pod_is_mirror(before) ||
+        !pods_assignment(request->api, key->namespace_name, key->name, &assignment) ||
+        assignment.resize.shortage.size_bytes == 0 || model_pod_same_containers(before, after))
+        return true;
+    respond_failure(
+        request, 422, "Invalid", NULL,
+        "Pod \"%s\" is invalid: spec: Forbidden: the containers cannot be replaced while "
+        "a resize is pending; wait for it, or resize the pod back first",
+        key->name);
+    return false;
+}
+
 bool write_may_update(struct api_request *request, struct bytes before, struct bytes after)
 {
     struct model_issues issues = {.items = NULL};
@@ -82,7 +103,7 @@ bool write_may_update(struct api_request *request, struct bytes before, struct b
     if (!is_valid)
         respond_issues(request, 422, "Invalid", &issues);
     model_issues_fini(&issues);
-    return is_valid;
+    return is_valid && (write_is_resize(request) || keeps_its_place(request, before, after));
 }
 
 static void note_name(struct api_request *request, const json_t *json)

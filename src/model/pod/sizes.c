@@ -74,16 +74,20 @@ void model_container_set_size(json_t *container, struct container_size size)
 
 /* ---- A pod */
 
+json_t *model_sized_container(const json_t *pod, size_t index)
+{
+    const json_t *init = field_at(pod, "spec.initContainers");
+    return index < json_array_size(init)
+               ? json_array_get(init, index)
+               : json_array_get(field_at(pod, "spec.containers"), index - json_array_size(init));
+}
+
 /* Returns the container at `index` in a Pod or a workload, or NULL. */
 static json_t *sized_container(json_t *root, size_t index)
 {
     const struct model_kind_info *kind =
         model_kind_find_api(field_text(root, "apiVersion"), field_text(root, "kind"));
-    const json_t *pod = kind != NULL ? model_pod_template(kind, root) : NULL;
-    const json_t *init = field_at(pod, "spec.initContainers");
-    return index < json_array_size(init)
-               ? json_array_get(init, index)
-               : json_array_get(field_at(pod, "spec.containers"), index - json_array_size(init));
+    return model_sized_container(kind != NULL ? model_pod_template(kind, root) : NULL, index);
 }
 
 void model_sizes_read(struct bytes object, struct model_sizes *ret_sizes)

@@ -10,6 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/huge_pages.h"
+#include "model/pod/sizes.h"
 #include "store/count.h"
 
 /* A waiting pod is checked again after RETRY_MS, and later if the check was expensive. */
@@ -22,6 +23,8 @@ struct start_check {
     const struct reconcile_context *ctx;
     const struct control_pod *pod;
     const char *namespace_name;
+    struct bytes resized; /* The Pod with the sizes that it wants; empty for a start. */
+    const struct control_workload *starting; /* The pod's workload; NULL for a resize. */
     bool has_uncounted;
     struct buf message; /* Why the pod waits; empty if it does not. */
 };
@@ -30,11 +33,11 @@ struct start_check {
 struct usage {
     const struct reconcile_context *ctx;
     json_t *quota;
-    json_t *templates;                       /* Caches `amounts_of`. */
-    json_t *wanted;                          /* The amounts of the new pod. */
-    const struct control_workload *starting; /* The workload of the new pod. */
-    json_t *used;                            /* Includes the new pod. */
-    json_t *uncounted;                       /* The part of `used` that admission does not count. */
+    json_t *templates; /* Caches `amounts_of`. */
+    json_t *wanted;    /* The amounts of the new pod. */
+    const struct start_check *check;
+    json_t *used;      /* Includes the new pod. */
+    json_t *uncounted; /* The part of `used` that admission does not count. */
 };
 
 static const struct wire_assignment *own_assignment(const struct start_check *check)
@@ -70,14 +73,27 @@ static const struct control_workload *other_rollout(struct control *control,
                : NULL;
 }
 
-/* Returns the amounts of the pod's template, or of the current template of `rollout` if that is not
- * NULL. They are empty if the template is not known. */
+/* Gives the containers of `pod` the larger of their allocated and their actual sizes. */
+static void set_held_sizes(json_t *pod, const struct wire_assignment *assignment)
+{
+    for (size_t i = 0; i < assignment->resize.sizes_count; i++) {
+        struct container_size size = CONTAINER_SIZE_OF(assignment->resize.sizes[i]);
+        if (i < assignment->containers_count)
+            size = container_size_max(size, CONTAINER_SIZE_OF(assignment->containers[i].size));
+        if (model_sized_container(pod, i) != NULL)
+            model_container_set_size(model_sized_container(pod, i), size);
+    }
+}
+
+/* Returns the amounts of the pod, or of the current template of `rollout` if that is not NULL. They
+ * are empty if the template is not known. */
 static json_t *amounts_of(struct usage *usage, const struct wire_assignment *assignment,
                           const struct control_workload *rollout)
 {
     char key[3 * 16 + 1];
     uint64_t uid[2];
-    memcpy(uid, assignment->slot.workload_uid, sizeof(uid));
+    const bool is_resized = rollout == NULL && assignment->has_resize;
+    memcpy(uid, is_resized ? assignment->pod_uid : assignment->slot.workload_uid, sizeof(uid));
     (void)snprintf(key, sizeof(key), "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, uid[0], uid[1],
                    rollout != NULL ? rollout->template_hash
                                    : assignment->template_hash ^ assignment->mutation);
@@ -99,6 +115,8 @@ static json_t *amounts_of(struct usage *usage, const struct wire_assignment *ass
     struct model_quota_object pod = {.info = &model_kind_pod, .json = object, .pods_count = 1};
     for (const char *const *step = model_key_kind(workload->key)->pod_keys; *step != NULL; step++)
         pod.json = json_object_get(pod.json, *step);
+    if (is_resized)
+        set_held_sizes(pod.json, assignment);
     model_quota_add(usage->quota, &pod, 1, amounts);
     control->run_bytes += 2 * body.size_bytes; /* It was decoded and parsed. */
     return amounts;
@@ -141,14 +159,15 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
         return true;
     const json_t *amounts = amounts_of(usage, assignment, NULL);
     const struct control_workload *rollout =
-        other_rollout(usage->ctx->control, usage->starting, assignment);
+        other_rollout(usage->ctx->control, usage->check->starting, assignment);
     const json_t *specified = rollout != NULL ? amounts_of(usage, assignment, rollout) : NULL;
     JSON_OBJECT_FOREACH (resource, wanted, usage->wanted) {
         uint64_t amount =
             json_object_size(amounts) > 0
                 ? amount_of(amounts, resource)
                 : estimate(&assignment->requests, resource, (uint64_t)json_integer_value(wanted));
-        add_amount(usage->used, resource, amount);
+        if (memcmp(assignment->pod_uid, usage->check->pod->uid, sizeof(assignment->pod_uid)) != 0)
+            add_amount(usage->used, resource, amount);
         if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
             add_amount(usage->uncounted, resource, amount);
         else if (rollout != NULL && amount > amount_of(specified, resource))
@@ -163,14 +182,24 @@ static bool check_quota(void *context, const struct store_object *stored)
     struct usage usage = {.ctx = check->ctx,
                           .quota = model_body_parse(stored->body),
                           .templates = json_object(),
-                          .starting = check->pod->workload,
+                          .check = check,
                           .uncounted = json_object()};
-    usage.wanted = amounts_of(&usage, own_assignment(check), NULL);
+    json_auto_t *grown = check->resized.size_bytes > 0 ? json_object() : NULL;
+    json_t *own = amounts_of(&usage, own_assignment(check), NULL);
+    if (grown != NULL) {
+        json_auto_t *pod = model_body_parse(check->resized);
+        model_quota_add(
+            usage.quota,
+            &(struct model_quota_object){.info = &model_kind_pod, .json = pod, .pods_count = 1}, 1,
+            grown);
+    }
+    usage.wanted = grown != NULL ? grown : own;
     usage.used = json_copy(usage.wanted);
     store_each_assignment_by_name(check->ctx->view->store, check->namespace_name, NULL, add_pod,
                                   &usage);
     JSON_OBJECT_FOREACH (resource, hard, field_at(usage.quota, "spec.hard")) {
-        if (check->message.size_bytes == 0 && amount_of(usage.wanted, resource) > 0 &&
+        if (check->message.size_bytes == 0 &&
+            amount_of(usage.wanted, resource) > (grown != NULL ? amount_of(own, resource) : 0) &&
             amount_of(usage.uncounted, resource) > 0 &&
             amount_of(usage.used, resource) > model_quota_milli(hard))
             buf_printf(
@@ -191,9 +220,8 @@ static bool note_uncounted(void *context, const struct wire_assignment *assignme
 {
     struct start_check *check = context;
     check->ctx->control->run_bytes += POD_BYTES;
-    check->has_uncounted =
-        assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-        other_rollout(check->ctx->control, check->pod->workload, assignment) != NULL;
+    check->has_uncounted = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+                           other_rollout(check->ctx->control, check->starting, assignment) != NULL;
     return !check->has_uncounted;
 }
 
@@ -238,12 +266,11 @@ static bool replaces_lost_pod(const struct start_check *check)
 
 /* ---- Waiting */
 
-static void postpone(struct start_check *check, struct control_pod *pod, size_t cost_bytes)
+static void postpone(struct start_check *check, struct control_pod *pod, boot_ms_t retry_boot_ms)
 {
     const struct reconcile_context *ctx = check->ctx;
     struct wire_assignment assignment = *own_assignment(check);
-    pod->intent_until_boot_ms = ctx->view->now.boot_ms + RETRY_MS + cost_bytes / RETRY_BYTES_PER_MS;
-    workload_schedule(ctx->control, pod->workload, pod->intent_until_boot_ms);
+    pod->intent_until_boot_ms = retry_boot_ms;
     if (bytes_equal_string(assignment.message, buf_text(&check->message)))
         return;
     assignment.reason = bytes_of_string("ExceededQuota");
@@ -251,25 +278,63 @@ static void postpone(struct start_check *check, struct control_pod *pod, size_t 
     pod_publish(ctx, &assignment, NULL, 0);
 }
 
+static bool has_quotas(const struct start_check *check)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *quotas = model_key_prefix(&model_kind_resourcequota, check->namespace_name, text);
+    return store_count_objects(check->ctx->view->store, quotas, 1) > 0 &&
+           own_assignment(check) != NULL;
+}
+
+/* Returns when to check again, or 0 if the pod need not wait. */
+static boot_ms_t check_quotas(struct start_check *check)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct reconcile_context *ctx = check->ctx;
+    const struct store *store = ctx->view->store;
+    const size_t run_bytes = ctx->control->run_bytes;
+    store_each_assignment_by_name(store, check->namespace_name, NULL, note_uncounted, check);
+    if (check->has_uncounted)
+        store_each_object(store,
+                          model_key_prefix(&model_kind_resourcequota, check->namespace_name, text),
+                          check_quota, check);
+    if (check->message.size_bytes == 0)
+        return 0;
+    const boot_ms_t retry_boot_ms = ctx->view->now.boot_ms + RETRY_MS +
+                                    (ctx->control->run_bytes - run_bytes) / RETRY_BYTES_PER_MS;
+    workload_schedule(ctx->control, check->pod->workload, retry_boot_ms);
+    return retry_boot_ms;
+}
+
 bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod *pod)
 {
-    const struct store *store = ctx->view->store;
     struct start_check check = {.ctx = ctx,
                                 .pod = pod,
                                 .namespace_name = pod->workload->spec->namespace_name,
+                                .starting = pod->workload,
                                 .message = BUF_INIT};
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const char *quotas = model_key_prefix(&model_kind_resourcequota, check.namespace_name, text);
-    if (store_count_objects(store, quotas, 1) == 0 || own_assignment(&check) == NULL ||
-        replaces_lost_pod(&check))
+    const boot_ms_t retry_boot_ms =
+        has_quotas(&check) && !replaces_lost_pod(&check) ? check_quotas(&check) : 0;
+    if (retry_boot_ms != 0)
+        postpone(&check, pod, retry_boot_ms);
+    buf_fini(&check.message);
+    return retry_boot_ms == 0;
+}
+
+bool quota_allows_resize(const struct reconcile_context *ctx, const struct control_pod *pod,
+                         struct bytes resized, char *ret_reason, size_t reason_bytes)
+{
+    struct model_key key;
+    if (!model_key_parse(pod->workload->key, &key))
         return true;
-    size_t run_bytes = ctx->control->run_bytes;
-    store_each_assignment_by_name(store, check.namespace_name, NULL, note_uncounted, &check);
-    if (check.has_uncounted)
-        store_each_object(store, quotas, check_quota, &check);
-    bool waits = check.message.size_bytes > 0;
+    struct start_check check = {.ctx = ctx,
+                                .pod = pod,
+                                .namespace_name = key.namespace_name,
+                                .resized = resized,
+                                .message = BUF_INIT};
+    const bool waits = has_quotas(&check) && check_quotas(&check) != 0;
     if (waits)
-        postpone(&check, pod, ctx->control->run_bytes - run_bytes);
+        (void)snprintf(ret_reason, reason_bytes, "%s", buf_text(&check.message));
     buf_fini(&check.message);
     return !waits;
 }

@@ -8,6 +8,7 @@
 #include "control_internal.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
+#include "quota_wait.h"
 
 /* The next assignment of a pod, with the memory that it points to. */
 struct resize_draft {
@@ -99,8 +100,10 @@ static bool allocate_sizes(struct resize_draft *draft, const struct model_sizes 
     struct model_sizes wanted;
     model_sizes_read(draft->object, &wanted);
     const bool is_same = model_sizes_equal(&wanted, allocated);
-    const enum place_resize result =
-        is_same ? PLACE_RESIZED : reserve_for(draft, draft->object, true);
+    enum place_resize result = is_same ? PLACE_RESIZED : PLACE_RESIZE_DEFERRED;
+    if (!is_same && quota_allows_resize(draft->ctx, draft->pod, draft->object, draft->shortage,
+                                        sizeof(draft->shortage)))
+        result = reserve_for(draft, draft->object, true);
     resize->shortage = bytes_of_string(result == PLACE_RESIZED ? "" : draft->shortage);
     resize->is_infeasible = result == PLACE_RESIZE_INFEASIBLE;
     if (is_same)

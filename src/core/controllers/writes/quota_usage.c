@@ -210,12 +210,8 @@ static void add(struct tally *tally, const struct model_quota_object *object)
 static bool raise_sizes(void *pod, const struct wire_assignment *assignment)
 {
     const struct wire_resize *resize = &assignment->resize;
-    const json_t *init = field_at(pod, "spec.initContainers");
     for (size_t i = 0; i < resize->sizes_count; i++) {
-        json_t *container =
-            i < json_array_size(init)
-                ? json_array_get(init, i)
-                : json_array_get(field_at(pod, "spec.containers"), i - json_array_size(init));
+        json_t *container = model_sized_container(pod, i);
         struct container_size size = container_size_max(model_container_size(container),
                                                         CONTAINER_SIZE_OF(resize->sizes[i]));
         if (i < assignment->containers_count)

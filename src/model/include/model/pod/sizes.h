@@ -21,6 +21,8 @@ struct container_size model_container_size(const json_t *container);
 /* Rewrites the amounts that differ. Values that the container shares with others are not changed.
  */
 void model_container_set_size(json_t *container, struct container_size size);
+/* Returns a container of a Pod or a pod template, or NULL. Init containers come first. */
+json_t *model_sized_container(const json_t *pod, size_t index);
 
 /* `object` is a Pod or a workload. There are no sizes if it is empty. */
 void model_sizes_read(struct bytes object, struct model_sizes *ret_sizes);
