@@ -209,7 +209,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
                                              .held = held,
                                              .sticky = spec->client_affinity,
                                              .sticky_timeout_s = spec->affinity_timeout_s};
-        if (spec->restricts_sources && i > 0) /* All but the cluster IP. */
+        if (spec->restricts_sources)
             put_sources(feed, spec, frontend);
         if (places[i].local || spec->prefers_local)
             put_backends(feed, service, port, SELECT_LOCAL_READY, frontend);

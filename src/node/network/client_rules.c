@@ -121,6 +121,8 @@ void podnet_put_timeout(struct nft *nft, const struct frontend *frontend, bool a
  *       FRONTEND @restricted jump virtual-sources
  *       ... }
  *   chain virtual-sources {
+ *       ip daddr 10.96.0.0/12 iifname "sh*" return   # not in node-sources
+ *       ip daddr 10.96.0.0/12 fib saddr type local return
  *       FRONTEND . ip saddr & 255.255.255.0 . 24 @sources return   # for each length from 32 to 1
  *       iifname "sh*" FRONTEND . 0.0.0.0 . 0 @sources return
  *       drop }
@@ -163,11 +165,29 @@ void podnet_put_source_sets(struct nft *nft)
     nft_set(nft, &sources_set);
 }
 
-void podnet_check_source(struct nft *nft, const char *chain)
+/* A cluster IP is open to the host and its pods. The ranges apply to hosts that route to it. */
+static void accept_cluster(const struct podnet *podnet, struct nft *nft, const char *chain)
+{
+    for (int is_host = 0; is_host <= 1; is_host++) {
+        nft_rule_begin(nft, chain);
+        nft_match_address(nft, NFT_DESTINATION, podnet->virtual_network, podnet->virtual_bits,
+                          true);
+        if (is_host)
+            nft_match_local(nft, NFT_SOURCE);
+        else
+            nft_match_input(nft, PODNET_LINK_PREFIX);
+        nft_verdict(nft, NFT_RETURN, NULL);
+        nft_rule_end(nft);
+    }
+}
+
+void podnet_check_source(const struct podnet *podnet, struct nft *nft, const char *chain)
 {
     char name[NFT_CHAIN_NAME_BYTES];
     (void)snprintf(name, sizeof(name), "%s-sources", chain);
     nft_chain(nft, &(struct nft_chain){.name = name});
+    if (podnet->virtual_bits != 0 && strcmp(chain, "virtual") == 0)
+        accept_cluster(podnet, nft, name);
     for (uint32_t bits = 33; bits-- > 0;) {
         nft_rule_begin(nft, name);
         if (bits == 0)

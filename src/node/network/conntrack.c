@@ -151,7 +151,8 @@ static bool accepts_client(const struct podnet *podnet, const struct frontend *f
                                      : (ip ^ source->network) >> (32 - source->prefix_bits) == 0)
             return true;
     }
-    return !frontend->restricted;
+    return !frontend->restricted || (podnet_is_in_service_range(podnet, frontend->ip) &&
+                                     (is_local_pod(podnet, ip) || is_local_address(ip)));
 }
 
 /* Returns true if the flow has no backend, its backend was removed or changed its port, or its

@@ -91,7 +91,7 @@ static void put_prerouting(const struct podnet *podnet, struct nft *nft)
         return;
     nft_rule_begin(nft, "guard");
     nft_match_port(nft, IPPROTO_UDP, PODNET_TUNNEL_PORT);
-    nft_match_local_destination(nft);
+    nft_match_local(nft, NFT_DESTINATION);
     nft_load_address(nft, NFT_SOURCE, 0);
     nft_match_set(nft, "nodes", 0, false);
     end_rule(nft, NF_DROP, NULL);

@@ -168,8 +168,8 @@ void nft_match_output(struct nft *nft, const char *name);
 /* Matches packets from addresses that the host routes to the interface `name`, unless they arrived
  * on it. */
 void nft_match_bypass(struct nft *nft, const char *name);
-/* Matches destinations that are local to the host. */
-void nft_match_local_destination(struct nft *nft);
+/* Matches addresses that are local to the host. */
+void nft_match_local(struct nft *nft, enum nft_end end);
 /* Match any of `bits` in the conntrack state (NF_CT_STATE_BIT) or status (IPS_*). */
 void nft_match_state(struct nft *nft, uint32_t bits);
 void nft_match_status(struct nft *nft, uint32_t bits);

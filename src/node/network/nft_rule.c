@@ -282,11 +282,12 @@ void nft_match_bypass(struct nft *nft, const char *name)
     compare_name(nft, NFT_CMP_EQ, name, true);
 }
 
-void nft_match_local_destination(struct nft *nft)
+void nft_match_local(struct nft *nft, enum nft_end of)
 {
     const uint32_t local = RTN_LOCAL;
     struct expression expression = begin(nft, "fib");
-    nft_put_u32(nft->message, NFTA_FIB_FLAGS, NFTA_FIB_F_DADDR);
+    nft_put_u32(nft->message, NFTA_FIB_FLAGS,
+                of == NFT_SOURCE ? NFTA_FIB_F_SADDR : NFTA_FIB_F_DADDR);
     nft_put_u32(nft->message, NFTA_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
     nft_put_u32(nft->message, NFTA_FIB_DREG, register_number(REG_SCRATCH));
     end(nft, expression);

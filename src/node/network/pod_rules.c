@@ -95,7 +95,7 @@ static const struct nft_chain chains[] = {
 static void put_published(struct nft *nft)
 {
     nft_rule_begin(nft, "published");
-    nft_match_local_destination(nft);
+    nft_match_local(nft, NFT_DESTINATION);
     nft_load_protocol(nft, 0);
     nft_load_port(nft, NFT_DESTINATION, 1);
     nft_lookup(nft, "ports", 0, 0);
@@ -105,7 +105,7 @@ static void put_published(struct nft *nft)
     nft_rule_begin(nft, "published");
     /* Match only this host's IPs, so that a pod cannot use a host port to capture another host's
      * traffic. */
-    nft_match_local_destination(nft);
+    nft_match_local(nft, NFT_DESTINATION);
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_load_protocol(nft, 1);
     nft_load_port(nft, NFT_DESTINATION, 2);

@@ -296,7 +296,7 @@ void podnet_match_group(struct nft *nft, uint32_t group);
 void podnet_put_source_sets(struct nft *nft);
 /* Adds a rule to the chain "virtual" or "node" that drops the clients that a frontend does not
  * accept. */
-void podnet_check_source(struct nft *nft, const char *chain);
+void podnet_check_source(const struct podnet *podnet, struct nft *nft, const char *chain);
 /* Adds or deletes the elements of a restricted frontend. */
 void podnet_put_sources(struct nft *nft, const struct frontend *frontend, bool add);
 

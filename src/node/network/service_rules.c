@@ -235,7 +235,7 @@ static void put_local_jump(struct nft *nft, const char *chain, const char *input
     if (input != NULL)
         nft_match_input(nft, input);
     nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, 8, false);
-    nft_match_local_destination(nft);
+    nft_match_local(nft, NFT_DESTINATION);
     nft_verdict(nft, NFT_JUMP, to);
     nft_rule_end(nft);
 }
@@ -301,8 +301,8 @@ static void put_rules(const struct podnet *podnet, struct nft *nft, enum queue_r
     static const char *const names[] = {"virtual", "node", "inside"};
     put_name_server(podnet, nft, "node");
     put_name_server(podnet, nft, "inside");
-    podnet_check_source(nft, "virtual");
-    podnet_check_source(nft, "node");
+    podnet_check_source(podnet, nft, "virtual");
+    podnet_check_source(podnet, nft, "node");
     put_hold(podnet, nft, "virtual", queue_rule);
     put_hold(podnet, nft, "node", queue_rule);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)

@@ -9,6 +9,7 @@ foreach name : ['floating', 'forwarding', 'network_policy', 'pod_rules', 'podnet
   'service_rules', 'tunnel']
   test('node/network/' + name,
     executable('test_network_' + name, 'test_' + name + '.c', link_whole: network_netns,
-      c_args: gnu_source, dependencies: network_test_deps),
+      c_args: gnu_source, link_args: name == 'service_rules' ? ['-Wl,--wrap=bind'] : [],
+      dependencies: network_test_deps),
     suite: 'integration', timeout: 120)
 endforeach

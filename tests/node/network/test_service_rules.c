@@ -527,6 +527,40 @@ START_TEST(udp_clients_follow_a_floating_address)
 }
 END_TEST
 
+static unsigned binds_count;
+
+/* NOLINTBEGIN: the linker's --wrap chooses these names. */
+int __real_bind(int fd, const struct sockaddr *address, socklen_t size_bytes);
+int __wrap_bind(int fd, const struct sockaddr *address, socklen_t size_bytes);
+int __wrap_bind(int fd, const struct sockaddr *address, socklen_t size_bytes)
+{
+    binds_count++;
+    return __real_bind(fd, address, size_bytes);
+}
+/* NOLINTEND */
+
+/* Anyone can create such flows, and it takes a socket to test whether an address is local. */
+START_TEST(udp_flows_to_unused_ports_cost_no_system_calls)
+{
+    enum { FLOWS_COUNT = 50 };
+    struct fixture fixture;
+    struct error error = ERROR_INIT;
+    set_up(&fixture, SOCK_DGRAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    frontend.ip = 0;
+    frontend.protocol = IPPROTO_UDP;
+    set(&fixture, 1, &frontend);
+    const int server = netns_listen(fixture.node, &fixture.node_address, SOCK_DGRAM, 9000);
+    for (int i = 0; i < FLOWS_COUNT; i++)
+        expect_datagram(netns_client(fixture.world, &fixture.node_address, 9000), server);
+    ck_assert_int_eq(podnet_hold_address(fixture.network, 1, 0xc000020a, 600, &error), 0);
+    binds_count = 0;
+    podnet_capture_flows(fixture.network);
+    ck_assert_uint_eq(binds_count, 0);
+    tear_down(&fixture);
+}
+END_TEST
+
 START_TEST(udp_clients_resume_when_removed_rules_are_restored)
 {
     struct fixture fixture;
@@ -589,6 +623,30 @@ START_TEST(a_restricted_frontend_drops_other_clients)
     frontend.sources_count = 0;
     set(&fixture, 1, &frontend);
     expect_client(&fixture, fixture.world, true);
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(a_restricted_cluster_ip_drops_the_hosts_that_route_to_it)
+{
+    struct fixture fixture;
+    const struct address *address = &fixture.virtual_address;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    set(&fixture, 1, &frontend);
+    netns_enter(fixture.world);
+    ck_assert_int_eq(system("ip route add 10.96.0.1 via 10.77.1.2"), 0);
+    netns_enter(fixture.node);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.world, address, 8000, 1), 1);
+    frontend.restricted = true;
+    set(&fixture, 1, &frontend);
+    ck_assert(netns_is_unreachable(fixture.world, address, 8000));
+    ck_assert_int_eq(share_of_first(&fixture, fixture.node, address, 8000, 1), 1);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.client, address, 8000, 1), 1);
+    frontend.sources = &sources[0].source;
+    frontend.sources_count = 1;
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.world, address, 8000, 1), 1);
     tear_down(&fixture);
 }
 END_TEST
@@ -892,8 +950,10 @@ int main(void)
     tcase_add_test(tcase, udp_clients_follow_backend_changes);
     tcase_add_test(tcase, many_udp_clients_follow_a_backend_change);
     tcase_add_loop_test(tcase, udp_clients_follow_a_floating_address, 0, 3);
+    tcase_add_test(tcase, udp_flows_to_unused_ports_cost_no_system_calls);
     tcase_add_test(tcase, udp_clients_resume_when_removed_rules_are_restored);
     tcase_add_loop_test(tcase, a_restricted_frontend_drops_other_clients, 0, 2);
+    tcase_add_test(tcase, a_restricted_cluster_ip_drops_the_hosts_that_route_to_it);
     tcase_add_test(tcase, a_restriction_ends_the_udp_flows_of_other_clients);
     tcase_add_test(tcase, all_ports_are_open_only_to_the_node_and_its_pods);
     tcase_add_test(tcase, udp_clients_of_all_ports_follow_backend_changes);

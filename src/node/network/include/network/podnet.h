@@ -196,8 +196,8 @@ struct podnet_frontend {
     bool masqueraded;
     const struct podnet_backend *backends; /* If empty, connections are refused. */
     size_t backends_count;
-    /* Drop new connections unless they come from one of `sources`, which must be distinct. Not for
-     * PODNET_ALL_PORTS. */
+    /* Drop new connections unless they come from one of `sources`, which must be distinct. An
+     * address in the Service range also accepts the host and its pods. Not for PODNET_ALL_PORTS. */
     bool restricted;
     const struct podnet_source *sources;
     size_t sources_count;
