@@ -4,6 +4,8 @@
 
 #include "base/bytes.h"
 #include "client.h"
+#include "floating/floating.h"
+#include "model/decode/address_pool.h"
 #include "service/service.h"
 #include "shoal/floating.h"
 
@@ -89,6 +91,20 @@ START_TEST(only_free_and_permitted_addresses_can_be_requested)
     expect_no_address();
     expect("PUT", SERVICES "/early", SERVICE("early", ANNOTATION("192.0.2.5"), ""), 200, "another");
     expect("GET", SERVICES "/a", NULL, 200, "\"ip\":\"192.0.2.5\"");
+}
+END_TEST
+
+/* No known document fails here and passes validation, so the test calls the function. */
+START_TEST(a_draft_that_cannot_be_decoded_keeps_no_unchecked_address)
+{
+    expect("POST", POOLS, POOL("a", RANGE("192.0.2.4-192.0.2.5")), 201, "");
+    json_t *stored = json_loads(SERVICE("a", ANNOTATION("192.0.2.4"), ""), 0, NULL);
+    json_t *draft = json_loads(SERVICE("a", ANNOTATION("192.0.2.5"), "\"clusterIP\":7,"), 0, NULL);
+    ck_assert(floating_assign(&(struct api_request){.api = rig.api}, "default", draft,
+                              _i == 0 ? NULL : stored));
+    ck_assert_str_eq(model_service_floating_annotation(draft), _i == 0 ? "" : "192.0.2.4");
+    json_decref(draft);
+    json_decref(stored);
 }
 END_TEST
 
@@ -257,6 +273,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, invalid_pools_are_rejected);
     tcase_add_test(tcase, only_free_and_permitted_addresses_can_be_requested);
+    tcase_add_loop_test(tcase, a_draft_that_cannot_be_decoded_keeps_no_unchecked_address, 0, 2);
     tcase_add_test(tcase, an_allocated_address_is_stable);
     tcase_add_test(tcase, conditions_explain_an_address_without_a_holder);
     tcase_add_test(tcase, a_draining_node_is_unhealthy_but_holds_as_a_last_resort);

@@ -671,6 +671,39 @@ START_TEST(probes_follow_redirects)
 }
 END_TEST
 
+/* The second run has a preStop hook. Only the target of the redirect ends the container. */
+START_TEST(hooks_follow_redirects)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               REDIRECTOR "printf '%s\\n' '#!/bin/sh' ': >/tmp/hit' >/www/cgi-bin/hit; "
+                          "busybox chmod +x /www/cgi-bin/hit; httpd -p 8080 -h /www; echo up; "
+                          "until test -e /tmp/hit; do sleep 0.02; done; exit 7");
+    const struct runtime_action hook = {
+        .kind = RUNTIME_ACTION_HTTP, .host = "127.0.0.1", .port = 8080, .path = "/cgi-bin/to?hit"};
+    if (_i == 0) { /* The server must listen before the hook runs, so it is a sidecar. */
+        spec.containers[1] = spec.containers[0];
+        spec.containers[1].name = "hooked";
+        spec.containers[1].argv = (const char *const[]){"/bin/sh", "-c", "sleep 1000"};
+        spec.containers[1].post_start = hook;
+        spec.containers[0].init_container = spec.containers[0].sidecar = true;
+        make_probe(&spec.containers[0].startup_probe, RUNTIME_ACTION_TCP);
+        spec.containers[0].startup_probe.failure_threshold = 1000000;
+        spec.pod.containers_count = 2;
+        rig_start(&rig, &spec);
+        rig_wait_restarts(&rig, 1, 1);
+    } else {
+        spec.containers[0].pre_stop = hook;
+        rig_start(&rig, &spec);
+        rig_wait_running(&rig, 1);
+        rig_wait_log(&rig, 1, "up");
+        rig_stop(&rig, 1, RIG_WAIT_MS);
+        rig_wait_gone(&rig, 1);
+    }
+    ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].last.exit_code, 7);
+}
+END_TEST
+
 /* Its children are killed too, even one that has left its session and parent (containerd#4594). */
 START_TEST(a_hanging_exec_probe_is_killed)
 {
@@ -852,6 +885,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, probe_failures_have_a_reason, 0, COUNT(broken));
     tcase_add_loop_test(c, a_probe_reaches_what_its_pod_reaches, 0, COUNT(loopbacks));
     tcase_add_loop_test(c, probes_follow_redirects, 0, COUNT(redirects));
+    tcase_add_loop_test(c, hooks_follow_redirects, 0, 2);
     tcase_add_test(c, a_hanging_exec_probe_is_killed);
     tcase_add_test(c, hooks_run_in_the_container);
     tcase_add_test(c, a_failed_post_start_kills_the_container);
