@@ -5,6 +5,7 @@
 #include "encoding/json/json.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
+#include "model/object/volume_attachment.h"
 #include "model/pod/volume_type.h"
 #include "model/units/quantity.h"
 #include "tables.h"
@@ -119,16 +120,10 @@ static void check_sources(struct model_checker *checker, const json_t *object,
 {
     const json_t *one = json_object_get(object, "dataSource");
     const json_t *other = json_object_get(object, "dataSourceRef");
-    const char *volume = model_json_text(object, "volumeName");
     if (one != NULL && other != NULL &&
         !json_equal(json_object_get(one, "name"), json_object_get(other, "name")))
         model_check_report(checker, MODEL_PATH_KEY(path, "dataSourceRef"), MODEL_REASON_INVALID,
                            "must name the same claim as dataSource; set only one of them");
-    /* Allow a volumeName that Shoal generated ("pvc-...", see `model_binding_volume_name`), because
-     * clients send it back in updates. */
-    if ((one != NULL || other != NULL) && volume != NULL && strncmp(volume, "pvc-", 4) != 0)
-        model_check_report(checker, MODEL_PATH_KEY(path, "volumeName"), MODEL_REASON_INVALID,
-                           "cannot be set together with dataSource: a clone gets a new volume");
 }
 
 static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
@@ -145,15 +140,29 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
     check_sources(checker, object, path);
 }
 
+/* A clone may name the volume that it has been given, because updates and backups contain that. A
+ * CSI driver chooses any name. For Shoal's own, see `model_binding_volume_name`. */
+static bool may_name_volume(const json_t *annotations, const char *volume)
+{
+    const char *driver = model_json_text(annotations, MODEL_ANNOTATION_PROVISIONER);
+    return strncmp(volume, "pvc-", 4) == 0 ||
+           (driver != NULL && model_provisioner_is_external(driver));
+}
+
 void model_check_claim(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
     json_t *spec = json_object_get(object, "spec"), *name = NULL;
+    const char *volume = model_json_text(spec, "volumeName");
+    const bool is_clone = json_object_get(spec, "dataSource") != NULL ||
+                          json_object_get(spec, "dataSourceRef") != NULL;
     (void)model_check_volume_policy(
         checker, annotations, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"));
-    if (json_object_get(annotations, MODEL_ANNOTATION_RESTORE) != NULL &&
-        json_object_get(spec, "dataSource") == NULL &&
-        json_object_get(spec, "dataSourceRef") == NULL)
+    if (is_clone && volume != NULL && !may_name_volume(annotations, volume))
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "volumeName"),
+                           MODEL_REASON_INVALID,
+                           "cannot be set together with dataSource: a clone gets a new volume");
+    if (json_object_get(annotations, MODEL_ANNOTATION_RESTORE) != NULL && !is_clone)
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "dataSource"),
                            MODEL_REASON_REQUIRED,
                            "must name the PVC that has the snapshot in " MODEL_ANNOTATION_RESTORE);
