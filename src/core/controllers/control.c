@@ -181,14 +181,14 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
     struct volume_constraints place;
     volume_constraints(view, workload->spec, offer->slot.ordinal, &place);
     ctx->control->run_bytes += place.read_bytes + workload->attempt_bytes;
-    if (verdict == PLACE_ELIGIBLE && affinity_forbids(ctx->control, view, workload, reason))
-        decline_slot(ctx, workload, offer->slot.ordinal, reason, APART_HOLD_MS);
-    else if (verdict == PLACE_ELIGIBLE &&
-             (admission_is_required(workload) || volumes_allow(&place, self->record, reason)))
+    if (verdict != PLACE_ELIGIBLE)
+        decline_slot(ctx, workload, offer->slot.ordinal, reason, DECLINE_HOLD_MS);
+    else if (affinity_forbids(ctx->control, view, workload, reason) ||
+             (!admission_is_required(workload) && !volumes_allow(&place, self->record, reason)))
+        decline_slot(ctx, workload, offer->slot.ordinal, reason, SHORT_HOLD_MS);
+    else
         (void)pod_assign_current(ctx, workload, offer->slot.ordinal,
                                  &(struct assign_options){.decline_if_full = true});
-    else
-        decline_slot(ctx, workload, offer->slot.ordinal, reason, DECLINE_HOLD_MS);
 }
 
 void control_offered(struct control *control, const struct control_view *view,

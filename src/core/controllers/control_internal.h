@@ -53,9 +53,9 @@ static inline uint64_t stretched_ms(const struct control_view *view, uint64_t ti
 #define TOP_CANDIDATES 4
 /* How long a decline is valid. Afterward the node is a candidate again. */
 #define DECLINE_HOLD_MS 15000
-/* How long a decline due to inter-pod affinity is valid. It is short because the conflicting pods
- * may leave at any time. */
-#define APART_HOLD_MS 1000
+/* How long a decline due to inter-pod affinity or volumes is valid. It is short because the
+ * conflicting pods may leave at any time, and an offer may overtake a new volume. */
+#define SHORT_HOLD_MS 1000
 /* How long a decline is valid if the node could not start the pod. */
 #define REJECTED_HOLD_MS 600000
 /* How long a decline is valid after the node evicted the pod. A pod that filled a disk would soon
