@@ -213,6 +213,7 @@ static void announce_n2(void)
     wire_member_init(&member);
     member.node = 0x22;
     member.generation = 1;
+    member.schema = CORE_SCHEMA;
     member.name = (struct bytes){(const uint8_t *)"n2", 2};
     member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
     wire_put_member(&payload, &member);
@@ -254,6 +255,32 @@ START_TEST(a_retained_volume_also_blocks_a_removal)
         "[{\"values\":[\"n2\"]}]}]}},\"persistentVolumeReclaimPolicy\":\"Retain\"}}");
     again("DELETE", REMOVE_N2, NULL, 409);
     ck_assert_ptr_nonnull(strstr(response.text, "retained persistentvolume kept"));
+}
+END_TEST
+
+#define DISK(annotations)                                                                          \
+    "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{" annotations              \
+    "\"name\":\"disk\"},\"spec\":{"                                                                \
+    "\"accessModes\":[\"ReadWriteOnce\"],\"capacity\":{\"storage\":\"1Gi\"},\"csi\":{\"driver\":"  \
+    "\"a.example\",\"volumeHandle\":\"a\"}}}"
+
+/* In round 1, the cluster does not know the node. */
+START_TEST(a_removal_names_the_volumes_that_it_releases)
+{
+    const char *node = _i == 0 ? REMOVE_N2 : "/api/v1/nodes/0000000000000022";
+    buf_auto_t confirmed = BUF_INIT;
+    again("DELETE", node, NULL, 404);
+    again("POST", "/api/v1/persistentvolumes",
+          DISK("\"annotations\":{\"shoal.dev/pinned-to\":\"0000000000000022/n2\"},"), 201);
+    again("PUT", "/api/v1/persistentvolumes/disk", DISK(""), 200);
+    if (_i == 0)
+        lose_n2();
+    again("DELETE", node, NULL, 409);
+    ck_assert_ptr_nonnull(strstr(response.text, "n2 may still have persistentvolume disk mounted"));
+    buf_printf(&confirmed, "%s?keepVolumes=true", node);
+    again("DELETE", buf_text(&confirmed), NULL, 200);
+    ck_assert(core_object(rig.core, CORE_REMOVAL_PREFIX "0000000000000022",
+                          &(struct core_object){.key = NULL}));
 }
 END_TEST
 
@@ -841,6 +868,7 @@ int main(void)
     tcase_add_test(tcase, a_bound_claim_can_be_labeled_and_enlarged);
     tcase_add_test(tcase, a_node_with_the_only_copy_is_removed_only_on_request);
     tcase_add_test(tcase, a_retained_volume_also_blocks_a_removal);
+    tcase_add_loop_test(tcase, a_removal_names_the_volumes_that_it_releases, 0, 2);
     tcase_add_loop_test(tcase, an_interrupted_move_is_canceled, 0, 2);
     tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);

@@ -47,6 +47,7 @@ foreach name, options : {
   'move-finished-twice': '--nodes 3 --seed 8000342 --duration 400 --replicas',
   'loser-of-a-deleted-winner': '--nodes 2 --seed 8000988 --duration 60 --history --faults all',
   'replacement-waits-for-volume': '--nodes 3 --seed 2 --duration 60 --faults partition,one-way,flap,stall,crash,power --csi',
+  'undone-shared-detachment': '--nodes 1 --seed 9 --duration 120 --csi',
   'undone-detachment': '--nodes 1 --seed 105 --duration 120 --csi',
   'success-before-its-assignment': '--nodes 4 --seed 8000601 --duration 150 --run-once',
 }

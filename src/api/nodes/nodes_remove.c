@@ -10,6 +10,7 @@
 #include "base/json_text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/object/volume_attachment.h"
 #include "nodes.h"
 #include "request/failures.h"
 #include "request/pending.h"
@@ -21,6 +22,7 @@ struct removal_target {
     const char *text; /* A name or an ID. */
     int rank;         /* 0 until a member matches. */
     struct core_member member;
+    char former_name[MODEL_NAME_CHARS_MAX + 1];
 };
 
 static bool is_running(const struct core_member *member)
@@ -45,6 +47,35 @@ static bool consider_target(void *context, const struct core_member *member)
         target->member = *member;
     }
     return true;
+}
+
+/* A node that has left, is banned or was forgotten is no Node, but a volume may still wait for it.
+ * It can be removed by its ID. */
+static bool consider_pinned(void *context, const struct core_object *pv)
+{
+    struct removal_target *target = context;
+    char id[17];
+    const uint64_t node = model_volume_pinned_node(pv->body, target->former_name);
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, node);
+    if (node == 0 || strcmp(id, target->text) != 0)
+        return true;
+    target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
+    return false;
+}
+
+/* Returns the Node, or NULL if there is no such node. */
+static json_t *find_removal_target(struct api *api, struct removal_target *target)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    core_each_member(api->host.core, consider_target, target);
+    if (target->rank > 0)
+        return nodes_present(api, &target->member);
+    core_each_object(api->host.core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
+                     consider_pinned, target);
+    return target->member.node == 0
+               ? NULL
+               : json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion", "v1", "kind", "Node",
+                           "metadata", "name", target->former_name, "uid", target->text);
 }
 
 /* Parses the DeleteOptions. A Node's UID is its ID and not a UUID, so the preconditions are checked
@@ -97,7 +128,7 @@ static void submit_removal(struct api_request *request, json_t *node, uint64_t i
 }
 
 static void remove_member(struct api_request *request, const struct core_member *member,
-                          json_t *node, struct core_request *core_request)
+                          const char *target, json_t *node, struct core_request *core_request)
 {
     const char *name = field_text(node, "metadata.name");
     if (is_running(member)) {
@@ -111,7 +142,7 @@ static void remove_member(struct api_request *request, const struct core_member 
     if (json_array_size(stranded) > 0 && !request_strict_flag(request, "keepVolumes"))
         respond_failure(request, 409, "Conflict", NULL,
                         "%s. To remove the node anyway, run `shoal node remove %s`",
-                        json_text(json_array_get(stranded, 0)), name);
+                        json_text(json_array_get(stranded, 0)), target);
     else
         submit_removal(request, node, member->node, core_request, stranded);
 }
@@ -121,13 +152,13 @@ bool nodes_remove(struct write *write)
     struct api_request *request = write->request;
     struct removal_target target = {.text = write->path.name};
     struct core_request core_request = {.verb = CORE_APPLY};
-    core_each_member(write->api->host.core, consider_target, &target);
-    if (target.rank == 0)
+    json_t *node = find_removal_target(write->api, &target);
+    if (node == NULL)
         respond_not_found(request, write->path.kind, write->path.name);
-    else if (write_keep(&write->current, nodes_present(write->api, &target.member)) &&
+    else if (write_keep(&write->current, node) &&
              read_removal_options(request, write->current, &core_request) &&
              admit_objects(write, ADMISSION_MUTATE | ADMISSION_VALIDATE, &write->document,
                            write->current))
-        remove_member(request, &target.member, write->current, &core_request);
+        remove_member(request, &target.member, target.text, write->current, &core_request);
     return false;
 }

@@ -8,6 +8,7 @@
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/volume_attachment.h"
 #include "shoal/volume_replicas.h"
 
 /* Maximum total length of the volume names in the error message, so that the advice after them is
@@ -202,6 +203,20 @@ static bool note_retained(void *context, const struct core_object *object)
     return true;
 }
 
+static bool note_pinned(void *context, const struct core_object *pv)
+{
+    struct removal_search *search = context;
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    if (model_volume_pinned_node(pv->body, name) == search->common.node)
+        (void)json_object_set_new(
+            search->common.found, pv->key,
+            json_sprintf(
+                "node %s may still have persistentvolume %s mounted; the removal lets another node "
+                "mount it, which corrupts it unless %s is powered off",
+                name, strrchr(pv->key, '/') + 1, name));
+    return true;
+}
+
 json_t *stranded_by_removal(struct api *api, uint64_t node)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -209,6 +224,8 @@ json_t *stranded_by_removal(struct api *api, uint64_t node)
     json_t *sentences = json_array();
     size_t count = 0;
     (void)nodes_name(api, node, search.name);
+    core_each_object(api->host.core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
+                     note_pinned, &search);
     core_each_object(api->host.core,
                      model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
                      note_removed_pvc, &search);
@@ -219,9 +236,9 @@ json_t *stranded_by_removal(struct api *api, uint64_t node)
             (void)json_array_append(sentences, sentence);
     }
     if (count > DESCRIBED_MAX)
-        (void)json_array_append_new(
-            sentences, json_sprintf("node %s may have the only copy of %zu more volumes",
-                                    search.name, count - DESCRIBED_MAX));
+        (void)json_array_append_new(sentences,
+                                    json_sprintf("the removal of node %s affects %zu more volumes",
+                                                 search.name, count - DESCRIBED_MAX));
     json_decref(search.common.found);
     return sentences;
 }

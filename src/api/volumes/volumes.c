@@ -368,6 +368,18 @@ static bool has_pvc(struct api *api, const json_t *volume)
 }
 
 /* Removes the values that `volume_enrich` added, if the client only sent them back. */
+/* Only the agents change a pin. A manifest that is applied again must not drop it, or bring back an
+ * old one. */
+static void keep_pin(json_t *json, const json_t *stored)
+{
+    json_t *pin =
+        json_object_get(field_at(stored, "metadata.annotations"), MODEL_ANNOTATION_PINNED_NODE);
+    if (pin != NULL)
+        model_annotate(json, MODEL_ANNOTATION_PINNED_NODE, json_incref(pin));
+    else if (stored != NULL)
+        (void)json_object_del(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_PINNED_NODE);
+}
+
 bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     json_auto_t *stored = path->name != NULL ? read_volume(request->api, path->name) : NULL;
@@ -379,6 +391,7 @@ bool volume_choose(struct api_request *request, const struct resource_path *path
         restore_stored(json, stored, "claimRef");
     if (!is_user_defined(json))
         hide_class(json, stored);
+    keep_pin(json, stored);
     return true;
 }
 

@@ -21,7 +21,7 @@ static int confirm_stranded(struct cli *cli, const struct cli_arguments *argumen
 {
     JSON_ARRAY_FOREACH (cause, causes)
         (void)fprintf(cli->io.err, "Warning: %s.\n", field_text(cause, "message"));
-    (void)fputs("The data stays on the node's disk, and is lost with that disk.\n", cli->io.err);
+    (void)fputs("Data on the node's disk stays there, and is lost with that disk.\n", cli->io.err);
     return cli_confirm(cli, arguments, error);
 }
 
@@ -60,7 +60,8 @@ const struct cli_command command_node_remove = {
     .description =
         "The node is no longer listed, its pods and volume replicas are replaced, and it no\n"
         "longer counts toward any majority. A new node can join with the same name and address.\n"
-        "Asks for confirmation if the node has the only copy of a volume.\n"
+        "Asks for confirmation if the node has the only copy of a volume, or may still write to\n"
+        "the volume of a CSI driver. In that case, power the node off first.\n"
         "\n"
         "The node keeps the cluster key, and rejoins if its agent starts again. For a node that\n"
         "may be compromised, use `shoal node ban`. For a node that is running, use `shoal leave`.",

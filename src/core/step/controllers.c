@@ -30,7 +30,8 @@ static struct control_node find_node(void *context, uint64_t node)
     const struct core *core = context;
     struct member_view view;
     if (!member_find(core->members, node, &view))
-        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
+        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN,
+                                     .is_declared_off = removals_lists(core, node)};
     bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
     bool is_removed = view.status == MEMBER_LEFT || core_is_banned(core, node) ||
                       (view.status == MEMBER_DEAD && swim_has_successor(core, &view, 0));
@@ -42,6 +43,7 @@ static struct control_node find_node(void *context, uint64_t node)
             view.since_boot_ms > core->start_boot_ms ? view.since_boot_ms : core->start_boot_ms,
         .is_suspect = view.status == MEMBER_SUSPECT,
         .is_leaving = leaving_is_announced(view.record),
+        .is_declared_off = !is_live && removals_lists(core, node),
         .name = view.record != NULL ? view.record->name : (struct bytes){.data = NULL},
     };
 }

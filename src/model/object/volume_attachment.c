@@ -1,12 +1,15 @@
 #include "model/object/volume_attachment.h"
 
 #include <sodium.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
 
 bool model_volume_is_external(const json_t *volume)
 {
@@ -27,6 +30,18 @@ bool model_volume_is_released(const json_t *volume)
     return json_equal(
         json_object_get(field_at(volume, "metadata.annotations"), MODEL_ANNOTATION_RELEASED),
         field_at(volume, "spec.claimRef.uid"));
+}
+
+uint64_t model_volume_pinned_node(struct bytes volume,
+                                  char ret_name[static MODEL_NAME_CHARS_MAX + 1])
+{
+    char text[17 + MODEL_NAME_CHARS_MAX + 1];
+    uint64_t node = 0;
+    const bool is_valid =
+        slice_text(slice_annotation(volume, MODEL_ANNOTATION_PINNED_NODE), text, sizeof(text)) &&
+        model_node_id_parse(text, 16, &node) == 16 && text[16] == '/';
+    (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s", is_valid ? text + 17 : "");
+    return is_valid ? node : 0;
 }
 
 static void hash_volume(const json_t *volume, const char *suffix,

@@ -315,6 +315,7 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_ADOPTING, FLAG},
     {.name = MODEL_ANNOTATION_ATTACHED_NODE},
     {.name = MODEL_ANNOTATION_RELEASED},
+    {.name = MODEL_ANNOTATION_PINNED_NODE},
     /* `model_check_volume_policy` checks the values of these. */
     {MODEL_VOLUME_REPLICAS, .is_for_claims = true},
     {MODEL_VOLUME_REPLICATION_INTERVAL, .is_for_claims = true},

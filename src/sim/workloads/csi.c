@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
+#include "model/object/volume_attachment.h"
 
 #define CSI_SETTLE_MS (120000 + SIM_BACK_OFF_MS_MAX)
 /* Enough for the sidecars to elect another leader, and for the pod to start elsewhere. */
@@ -22,9 +23,13 @@ static const struct csi_volume csi_volumes[CSI_VOLUMES_COUNT] = {
     {"c", "deployments.apps/default/c", .needs_attacher = true, .is_shared = true},
     {"v-d-0", "statefulsets.apps/default/d", .needs_attacher = true},
     {"e", "deployments.apps/default/e", .is_network = false},
+    {"f", "deployments.apps/default/f", .has_idle_attacher = true},
 };
 
 /* ---- Users */
+
+/* A second PersistentVolume for the storage of "e", which claims that nodes can share it. */
+static const struct csi_volume csi_alias = {"g", "deployments.apps/default/g", .is_shared = true};
 
 static void write_workload(struct csi *csi, const struct csi_volume *volume)
 {
@@ -92,7 +97,7 @@ static void create_workloads(struct csi *csi)
             "spec: {accessModes: [%s], storageClassName: %s, resources: {requests: {storage: "
             "1Gi}}}",
             volume->is_shared ? "ReadWriteMany" : "ReadWriteOnce",
-            volume->needs_attacher ? "block" : "file");
+            volume->needs_attacher || volume->has_idle_attacher ? "block" : "file");
         if (volume->workload_key[0] != 's')
             write_storage_object(csi->sim, &model_kind_persistentvolumeclaim, volume->claim,
                                  buf_text(&spec));
@@ -150,12 +155,23 @@ static bool all_pods_run(struct csi *csi)
     return true;
 }
 
-/* Also requires that no volume is attached where it is not used. */
+/* A volume is pinned until its node has seen that it is no block device. */
+static bool is_pinned(struct csi *csi, const struct csi_volume *volume)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
+    struct core_object pv;
+    (void)snprintf(key, sizeof(key), "persistentvolumes//%s", volume->name);
+    return core_object(sim_any_core(csi->sim, UINT32_MAX), key, &pv) &&
+           model_volume_pinned_node(pv.body, name) != 0;
+}
+
+/* Also requires that no volume is attached where it is not used, or is pinned without need. */
 static bool is_calm(struct csi *csi)
 {
     char reason[SIM_REASON_BYTES];
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++)
-        if ((csi->volumes[i].attached & ~csi_nodes_with_pods(csi, &csi->volumes[i], true)) != 0)
+        if ((csi->volumes[i].attached & ~csi_nodes_with_pods(csi, &csi->volumes[i], true)) != 0 ||
+            (!is_bare_block_device(&csi->volumes[i]) && is_pinned(csi, &csi->volumes[i])))
             return false;
     return all_pods_run(csi) && csi->sim->now_ms < csi->renewed_ms + 1000 &&
            check_quiet(csi->sim, reason);
@@ -214,11 +230,24 @@ static bool run_csi_faults(struct csi *csi)
 
 enum csi_mishap { CSI_PARTITION, CSI_HIDDEN_ATTACHMENT, CSI_POWER, CSI_CRASH, CSI_MISHAPS_COUNT };
 
+static struct sim_node *user_of(struct csi *csi, const struct csi_volume *volume)
+{
+    return &csi->sim->nodes[__builtin_ctzll(csi_nodes_with_pods(csi, volume, true))];
+}
+
+static bool bring_back(struct csi *csi, struct sim_node *node)
+{
+    fault_heal(csi->sim);
+    node->powered = true;
+    node_boot(csi->sim, node);
+    return await_csi(csi, is_calm, "the volumes do not settle after a node has returned");
+}
+
 /* Strikes the node that uses the volume. */
 static bool check_mishap(struct csi *csi, enum csi_mishap mishap, const struct csi_volume *volume)
 {
     struct sim *sim = csi->sim;
-    struct sim_node *node = &sim->nodes[__builtin_ctzll(csi_nodes_with_pods(csi, volume, true))];
+    struct sim_node *node = user_of(csi, volume);
     sim_trace(sim, "mishap %d strikes m%u", mishap, node->index);
     if (mishap == CSI_PARTITION)
         sim->side[node->index] = 1;
@@ -233,10 +262,93 @@ static bool check_mishap(struct csi *csi, enum csi_mishap mishap, const struct c
         !await_csi(csi, movable_pods_run, "a pod does not move to another node with its volume"))
         return false;
     csi->hides_attachment = false;
-    fault_heal(sim);
-    node->powered = true;
-    node_boot(sim, node);
-    return await_csi(csi, is_calm, "the volumes do not settle after a node has returned");
+    return bring_back(csi, node);
+}
+
+/* Stops the agent that has a block device, and discards its register, as a reset of the voters may.
+ */
+static bool check_lost_register(struct csi *csi, const struct csi_volume *volume)
+{
+    struct sim *sim = csi->sim;
+    struct sim_node *node = user_of(csi, volume);
+    const struct core_register_request deletion = {.verb = CORE_REGISTER_DELETE};
+    char id[MODEL_VOLUME_ID_BYTES], key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *pv =
+        json_pack("{s:{s:{s:s, s:s}}}", "spec", "csi", "volumeHandle", volume->claim, "driver",
+                  volume->has_idle_attacher ? "block.example" : "file.example");
+    model_volume_id(pv, id);
+    (void)snprintf(key, sizeof(key), "volume//csi:%s", id);
+    node_kill_agent(sim, node);
+    if (!csi_run_for(csi, CSI_OUTAGE_MS / 2))
+        return false;
+    sim_trace(sim, "the register of %s is lost", volume->claim);
+    request_send(sim, &sim->nodes[node->index == 0],
+                 (struct core_request){.verb = CORE_REGISTER, .key = key, .strong = &deletion});
+    return csi_run_for(csi, CSI_OUTAGE_MS / 2) && bring_back(csi, node);
+}
+
+static bool has_struck(struct csi *csi)
+{
+    return csi->fatal_mount == NULL;
+}
+
+/* A node loses power while it mounts the volume, whose type nobody knows yet. Only the removal of
+ * that node then frees it. */
+static bool check_removal(struct csi *csi, const struct csi_volume *volume)
+{
+    struct sim *sim = csi->sim;
+    struct sim_node *node = user_of(csi, volume);
+    char name[48];
+    request_delete(sim, node, volume->workload_key);
+    if (!csi_run_for(csi, CSI_OUTAGE_MS))
+        return false;
+    csi->fatal_mount = volume;
+    write_workload(csi, volume);
+    if (!await_csi(csi, has_struck, "a pod does not get its volume") ||
+        !csi_run_for(csi, CSI_OUTAGE_MS))
+        return false;
+    for (node = sim->nodes; node->powered;)
+        node++;
+    (void)snprintf(name, sizeof(name), "m%u?keepVolumes=true", node->index);
+    json_decref(csi_call(csi, "DELETE", "/api/v1/nodes", name, NULL));
+    return await_csi(csi, all_pods_run, "a volume waits for a node that was removed") &&
+           bring_back(csi, node);
+}
+
+/* Starts pods that would share the storage of a volume that allows one node. */
+static bool check_alias(struct csi *csi, const struct csi_volume *volume)
+{
+    struct sim *sim = csi->sim;
+    write_storage_object(
+        sim, &model_kind_persistentvolume, "g",
+        "spec: {accessModes: [ReadWriteMany], capacity: {storage: 1Gi}, csi: {driver: "
+        "file.example, volumeHandle: e}}");
+    write_storage_object(
+        sim, &model_kind_persistentvolumeclaim, "g",
+        "spec: {accessModes: [ReadWriteMany], storageClassName: '', volumeName: g, "
+        "resources: {requests: {storage: 1Gi}}}");
+    write_workload(csi, &csi_alias);
+    for (int i = 0; i < 20 && csi_run_for(csi, 500); i++) {
+        const uint64_t users =
+            csi_nodes_with_pods(csi, volume, false) | csi_nodes_with_pods(csi, &csi_alias, false);
+        if ((users & (users - 1)) != 0)
+            sim_break(sim, "invariant 235: pods on two nodes use %s and its alias", volume->claim);
+    }
+    request_delete(sim, &sim->nodes[0], csi_alias.workload_key);
+    return await_csi(csi, is_calm, "the volumes do not settle after an alias was used");
+}
+
+/* Each seed gets one of these, because they take long. */
+static bool check_rare_mishap(struct csi *csi)
+{
+    switch (csi->sim->options.seed % 4) {
+    case 0:
+        return check_alias(csi, &csi->volumes[4]);
+    case 1:
+        return check_removal(csi, &csi->volumes[1]);
+    default:
+        return check_lost_register(csi, &csi->volumes[4 + csi->sim->options.seed % 2]);
+    }
 }
 
 void csi_run(struct sim *sim)
@@ -261,6 +373,7 @@ void csi_run(struct sim *sim)
                              &csi.volumes[mishap == CSI_HIDDEN_ATTACHMENT
                                               ? 0
                                               : prng_below(&csi.prng, CSI_VOLUMES_COUNT)]);
+    holds = holds && (sim->options.nodes <= 2 || check_rare_mishap(&csi));
     if (holds && await_csi(&csi, has_grown, "a volume does not grow"))
         (void)await_csi(&csi, is_cleaned_up, "a volume outlives its PVC");
     mem_free(csi.mounters);

@@ -5,19 +5,21 @@
 #include "http_client.h"
 #include "model/kind.h"
 
-#define CSI_VOLUMES_COUNT 5
+#define CSI_VOLUMES_COUNT 6
 
 /* A volume as the storage system knows it. One workload uses it. */
 struct csi_volume {
     const char *claim, *workload_key;
     bool is_shared, needs_attacher, is_network;
-    char name[64];     /* Of its PersistentVolume; "" while it has no data. */
-    uint64_t attached; /* A bit for each node. */
+    bool has_idle_attacher; /* It has VolumeAttachments, but they have no effect. */
+    char name[64];          /* Of its PersistentVolume; "" while it has no data. */
+    uint64_t attached;      /* A bit for each node. */
 };
 
 /* The part of a node's agent that mounts volumes. */
 struct csi_mounter {
-    uint64_t incarnation; /* Of the agent that got the last list. */
+    uint64_t incarnation;              /* Of the agent that got the last list. */
+    bool is_listed[CSI_VOLUMES_COUNT]; /* The agent has a record of it, which outlasts a reboot. */
     bool is_mounted[CSI_VOLUMES_COUNT];
     uint64_t expanded_bytes[CSI_VOLUMES_COUNT];
 };
@@ -36,6 +38,8 @@ struct csi {
     /* If set, the next node that creates a VolumeAttachment is cut off before its peers get that.
      */
     bool hides_attachment;
+    /* If not NULL, the next node that mounts this volume loses power before it can report that. */
+    const struct csi_volume *fatal_mount;
 };
 
 /* ---- csi_driver.c */

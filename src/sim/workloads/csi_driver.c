@@ -1,7 +1,8 @@
 /* The simulated CSI drivers: the storage system, stand-ins for external-provisioner, -attacher and
  * -resizer, and each node's mounter. Invariant 235: a volume that allows one node is never attached
  * to two, is never used by pods on two, and is not detached from a running pod. Its data is deleted
- * only after its PVC. A block device without an attacher is never mounted on two. */
+ * only after its PVC. A block device that no attacher detaches is never mounted on two. A volume is
+ * mounted only where it is attached. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,9 +56,10 @@ static bool update_mount(struct csi *csi, struct sim_node *node, size_t index, b
     struct csi_mounter *mounter = &csi->mounters[node->index];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (!has_pods) {
-        const bool unmounts = mounter->is_mounted[index] && prng_below(&csi->prng, 8) == 0;
-        mounter->is_mounted[index] = mounter->is_mounted[index] && !unmounts;
-        return unmounts;
+        if (!mounter->is_listed[index] || prng_below(&csi->prng, 8) != 0)
+            return false;
+        mounter->is_listed[index] = mounter->is_mounted[index] = false;
+        return true;
     }
     if (mounter->is_mounted[index] && prng_below(&csi->prng, 20) != 0)
         return false;
@@ -66,7 +68,11 @@ static bool update_mount(struct csi *csi, struct sim_node *node, size_t index, b
     json_auto_t *volume = core_csi_volume(node->core, key, &ERROR_INIT);
     if (volume == NULL)
         return false;
-    mounter->is_mounted[index] = true;
+    if (!mounter->is_mounted[index] && csi->volumes[index].needs_attacher &&
+        (csi->volumes[index].attached >> node->index & 1) == 0)
+        sim_break(csi->sim, "invariant 235: m%u mounts %s, which is not attached to it",
+                  node->index, csi->volumes[index].claim);
+    mounter->is_listed[index] = mounter->is_mounted[index] = true;
     mounter->expanded_bytes[index] =
         (uint64_t)field_number(volume, "expandToBytes", (int64_t)mounter->expanded_bytes[index]);
     return true;
@@ -79,12 +85,19 @@ static void run_mounter(struct csi *csi, struct sim_node *node,
     struct volume_mount mounts[CSI_VOLUMES_COUNT];
     struct volume_event event = {.kind = VOLUME_MOUNTS_LISTED, .mounts = mounts};
     bool has_changed = mounter->incarnation != node->incarnation;
+    if (!node->powered)
+        memset(mounter->is_mounted, 0, sizeof(mounter->is_mounted));
     if (node->core == NULL || node->stalled)
         return;
     mounter->incarnation = node->incarnation;
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
         has_changed |= update_mount(csi, node, i, (users[i] >> node->index & 1) != 0);
-        if (mounter->is_mounted[i])
+        if (mounter->is_mounted[i] && csi->fatal_mount == &csi->volumes[i]) {
+            csi->fatal_mount = NULL;
+            node_power_off(csi->sim, node);
+            return;
+        }
+        if (mounter->is_listed[i])
             mounts[event.mounts_count++] = (struct volume_mount){
                 csi->volumes[i].name, mounter->expanded_bytes[i], csi->volumes[i].is_network};
     }
@@ -296,9 +309,15 @@ static void attach(struct csi *csi, const json_t *attachment, struct csi_volume 
                            "{'metadata':{'finalizers':null}}");
         return;
     }
-    if (field_true(attachment, "status.attached") ||
-        !(has_finalizer || patch_object(csi, CSI_ATTACHMENTS, attachment, "",
-                                        "{'metadata':{'finalizers':['external-attacher/a']}}")))
+    if (field_true(attachment, "status.attached"))
+        return;
+    if (volume->has_idle_attacher) { /* As the "trivial handler" of external-attacher. */
+        (void)patch_object(csi, CSI_ATTACHMENTS, attachment, "/status",
+                           "{'status':{'attached':true}}");
+        return;
+    }
+    if (!has_finalizer && !patch_object(csi, CSI_ATTACHMENTS, attachment, "",
+                                        "{'metadata':{'finalizers':['external-attacher/a']}}"))
         return;
     sim_trace(csi->sim, "%s is attached to %s", volume->claim, node);
     if (!volume->is_shared && (volume->attached & ~bit) != 0)

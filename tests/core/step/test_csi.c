@@ -11,6 +11,7 @@
 #include "effect/replica_task.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume_attachment.h"
 #include "model/object/volume_group.h"
@@ -161,6 +162,21 @@ static void delete_object(const char *key)
     cluster_run(&c, 5000);
 }
 
+static const char *pin_of(size_t peer)
+{
+    static char text[128];
+    (void)snprintf(text, sizeof(text), "%016llx/%s", (unsigned long long)c.peers[peer].node,
+                   name_of(peer));
+    return text;
+}
+
+static void remove_node(uint64_t node)
+{
+    char key[CORE_REMOVAL_KEY_BYTES];
+    (void)cluster_write(&c, 0, CORE_APPLY, core_removal_key(node, key), "{}", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 5000);
+}
+
 static void setup(void)
 {
     cluster_init(&c, PEERS, 1000);
@@ -281,14 +297,11 @@ static void contend(bool is_network)
 
 START_TEST(only_a_network_file_system_is_taken_from_a_silent_node)
 {
-    char key[CORE_REMOVAL_KEY_BYTES];
     contend(_i == 1);
     cluster_kill(&c, 1);
     cluster_run(&c, _i == 1 ? 30000 : 400000);
     ck_assert_uint_eq(pods_on(2), (uint64_t)_i);
-    (void)cluster_write(&c, 0, CORE_APPLY, core_removal_key(c.peers[1].node, key), "{}",
-                        CORE_ACK_LOCAL, 0);
-    cluster_run(&c, 5000);
+    remove_node(c.peers[1].node);
     ck_assert_uint_eq(pods_on(2), 1);
 }
 END_TEST
@@ -319,7 +332,8 @@ START_TEST(a_restarted_node_confirms_that_a_block_device_is_unmounted)
     list_mounts(1, NULL);
     cluster_run(&c, 5000);
     ck_assert_uint_eq(pods_on(2), 1);
-    ck_assert_str_eq(annotation_of(VOLUMES "/b", MODEL_ANNOTATION_AWAITED_NODE), "");
+    ck_assert_str_eq(annotation_of(VOLUMES "/a", MODEL_ANNOTATION_PINNED_NODE), "");
+    ck_assert_str_eq(annotation_of(VOLUMES "/b", MODEL_ANNOTATION_PINNED_NODE), pin_of(2));
 }
 END_TEST
 
@@ -366,6 +380,7 @@ START_TEST(a_volume_waits_while_its_handle_is_attached_through_another)
 }
 END_TEST
 
+/* Deletes the register, and returns true if there was one. */
 static bool has_register(const char *handle)
 {
     char id[MODEL_VOLUME_ID_BYTES], key[128];
@@ -383,6 +398,112 @@ static bool has_register(const char *handle)
     ck_assert(code == ERROR_NONE || code == ERROR_CONFLICT);
     return code == ERROR_NONE;
 }
+
+/* Round 0 loses the register, as a reset of the voters may. Round 1 bans the node. */
+START_TEST(only_a_removal_ends_the_wait_for_a_pinned_volume)
+{
+    char key[64];
+    contend(false);
+    cluster_kill(&c, 1);
+    cluster_run(&c, 30000);
+    (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016llx",
+                   (unsigned long long)c.peers[1].node);
+    if (_i == 0)
+        ck_assert(has_register("same"));
+    else
+        (void)cluster_write(&c, 0, CORE_APPLY, key, "{}", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(pods_on(2), 0);
+    remove_node(c.peers[1].node);
+    ck_assert_uint_eq(pods_on(2), 1);
+}
+END_TEST
+
+START_TEST(a_volume_waits_for_a_node_that_the_cluster_does_not_know)
+{
+    register_driver(1, 9);
+    put(VOLUMES "/a", "{'apiVersion':'v1','kind':'PersistentVolume','metadata':{'name':'a','"
+                      "annotations':{'" MODEL_ANNOTATION_PINNED_NODE
+                      "':'0000000000000abc/old'}},'spec':{'accessModes':['ReadWriteOnce'],"
+                      "'capacity':{'storage':'1Gi'},'storageClassName':'a','claimRef':{'namespace':"
+                      "'default','name':'a'},"
+                      "'csi':{'driver':'a.example','volumeHandle':'a'}}}");
+    run_pod("a", "");
+    cluster_run(&c, 400000);
+    ck_assert_uint_eq(pods_on(1), 0);
+    remove_node(0xabc);
+    ck_assert_uint_eq(pods_on(1), 1);
+}
+END_TEST
+
+static void put_shared_volume(const char *name, const char *handle)
+{
+    put(key_of(VOLUMES, name),
+        "{'apiVersion':'v1','kind':'PersistentVolume','metadata':{'name':'%s'},'spec':{'"
+        "accessModes':["
+        "'ReadWriteOnce','ReadWriteMany'],'capacity':{'storage':'1Gi'},'storageClassName':'a','"
+        "claimRef':{"
+        "'namespace':'default','name':'%s'},'csi':{'driver':'a.example','volumeHandle':'%s'}}}",
+        name, name, handle);
+    cluster_run(&c, 3000);
+}
+
+START_TEST(a_shared_volume_waits_while_a_single_node_one_has_its_handle)
+{
+    register_driver(1, 9);
+    register_driver(2, 9);
+    put_claim("b", "");
+    put_volume("a", "same", "");
+    put_shared_volume("b", "same");
+    run_pod("a", name_of(1));
+    run_pod("b", name_of(2));
+    ck_assert(pods_on(1) == 1 && pods_on(2) == 0);
+    put_shared_volume("a", "same");
+    ck_assert(pods_on(1) == 1 && pods_on(2) == 1);
+}
+END_TEST
+
+/* It says "attached" even if a power failure has undone its deletion. */
+START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    json_auto_t *volume = volume_with_handle("a");
+    (void)model_attachment_key(volume, name_of(1), key);
+    delete_object("csidrivers.storage.k8s.io//a.example");
+    register_driver(1, 9);
+    put_shared_volume("a", "a");
+    run_pod("a", "");
+    ck_assert(core_object(c.peers[0].core, key, &object));
+    json_auto_t *json = model_body_parse(object.body);
+    (void)json_object_set_new(json_object_get(json, "metadata"), "finalizers",
+                              json_pack("[s]", "external-attacher/a-example"));
+    char *text = json_dumps(json, JSON_COMPACT);
+    put(key, "%s", text);
+    mem_free(text);
+    cluster_run(&c, 2000);
+    cluster_kill(&c, 1);
+    cluster_start(&c, 1);
+    cluster_run(&c, 20000);
+    list_mounts(1, NULL);
+    cluster_run(&c, 5000);
+    ck_assert(core_object(c.peers[0].core, key, &object));
+    ck_assert(model_deletion_of(object.body).marked);
+}
+END_TEST
+
+/* Node 0 has received the workload, and offers the pod as soon as the volume exists. */
+START_TEST(an_offer_that_overtakes_the_volume_delays_its_pod_only_briefly)
+{
+    register_driver((size_t)_i, 9);
+    put("storageclasses.storage.k8s.io//a",
+        "{" STORAGE "'kind':'StorageClass','metadata':{'name':'a'},'provisioner':'a.example'}");
+    cluster_run(&c, 500);
+    run_pod("a", "");
+    put_volume("a", "a", "");
+    ck_assert_uint_eq(pods_on((size_t)_i), 1);
+}
+END_TEST
 
 /* Round 0 keeps the PVC, and round 2 also deletes the PersistentVolume. */
 START_TEST(a_register_is_freed_if_its_claim_is_deleted_before_the_unmount)
@@ -409,14 +530,16 @@ END_TEST
 START_TEST(a_restored_clone_is_bound_to_its_volume)
 {
     register_driver(1, 9);
-    put_volume("pvc-b", "b", "");
-    put(CLAIMS "/pvc-b",
-        "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'pvc-b','namespace':'"
-        "default'},'spec':{'accessModes':['ReadWriteOnce'],'storageClassName':'a','volumeName':'"
-        "pvc-b','dataSource':{'kind':'PersistentVolumeClaim','name':'a'},'resources':{'requests':{'"
-        "storage':'1Gi'}}}}");
+    put_volume("b", "b", "");
+    put(CLAIMS "/b", "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'b','"
+                     "namespace':'default',"
+                     "'annotations':{'" MODEL_ANNOTATION_PROVISIONER
+                     "':'a.example'}},'spec':{'accessModes':['ReadWriteOnce'],"
+                     "'storageClassName':'a','volumeName':'b','dataSource':{'kind':'"
+                     "PersistentVolumeClaim','name':'a'},"
+                     "'resources':{'requests':{'storage':'1Gi'}}}}");
     cluster_run(&c, 3000);
-    run_pod("pvc-b", "");
+    run_pod("b", "");
     ck_assert_uint_eq(pods_on(1), 1);
 }
 END_TEST
@@ -432,6 +555,10 @@ START_TEST(a_leaving_node_stops_its_pod_before_the_replacement_is_ready)
         &(struct event){
             .kind = EVENT_REQUEST,
             .request = {.id = ++c.requests, .verb = CORE_LEAVE, .ack_timeout_ms = 600000}});
+    const uint64_t leave = c.requests;
+    for (int ms = 0; ms < 60000 && cluster_response(&c, leave) == NULL; ms++)
+        cluster_run(&c, 1);
+    cluster_kill(&c, 2);
     cluster_run(&c, 60000);
     ck_assert_uint_eq(pods_on(1), 1);
 }
@@ -524,6 +651,12 @@ int main(void)
     tcase_add_test(tcase, a_mount_is_not_reused_after_its_volume_was_elsewhere);
     tcase_add_test(tcase, a_volume_waits_while_its_handle_is_attached_through_another);
     tcase_add_loop_test(tcase, a_register_is_freed_if_its_claim_is_deleted_before_the_unmount, 0,
+                        3);
+    tcase_add_loop_test(tcase, only_a_removal_ends_the_wait_for_a_pinned_volume, 0, 2);
+    tcase_add_test(tcase, a_volume_waits_for_a_node_that_the_cluster_does_not_know);
+    tcase_add_test(tcase, a_shared_volume_waits_while_a_single_node_one_has_its_handle);
+    tcase_add_test(tcase, the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot);
+    tcase_add_loop_test(tcase, an_offer_that_overtakes_the_volume_delays_its_pod_only_briefly, 1,
                         3);
     tcase_add_test(tcase, a_restored_clone_is_bound_to_its_volume);
     tcase_add_test(tcase, a_leaving_node_stops_its_pod_before_the_replacement_is_ready);

@@ -115,7 +115,7 @@ extern const struct object_controller object_controller_garbage, object_controll
     object_controller_canary, object_controller_duplicates, object_controller_reloader,
     object_controller_pvc_protection, object_controller_reservations,
     object_controller_external_volumes, object_controller_attachments,
-    object_controller_awaited_volumes;
+    object_controller_pinned_volumes;
 
 /* Visits the keys of the StatefulSets, existing or not, that could have created this PVC. "a-b-c-0"
  * is template "a" of set "b-c", or template "a-b" of set "c". */

@@ -47,7 +47,7 @@ static const struct object_controller *const controllers[] = {&object_controller
                                                               &object_controller_reservations,
                                                               &object_controller_external_volumes,
                                                               &object_controller_attachments,
-                                                              &object_controller_awaited_volumes};
+                                                              &object_controller_pinned_volumes};
 
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
@@ -237,6 +237,8 @@ void control_object_written(struct control *control, const struct store *store, 
         mark_key(&marking, target);
     if (kind != NULL && kind->affects_placement)
         workloads_schedule_unsettled(control, now.boot_ms);
+    if (kind == &model_kind_persistentvolume)
+        control->attachments.revision++;
     if (object != NULL && pv_may_satisfy_claims(object))
         store_each_object(store, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, target),
                           mark_unbound, &marking);

@@ -2,16 +2,22 @@
 
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+
+/* The cost of reading the handles of a few hundred PersistentVolumes; see RUN_BYTES_MAX. */
+#define ALIAS_SEARCH_BYTES 8192
 
 void attachments_init(struct attachments *attachments)
 {
     TAILQ_INIT(&attachments->list);
     attachments->due_boot_ms = BOOT_MS_NEVER;
+    attachments->revision = 1;
 }
 
 void attachment_remove(struct attachments *attachments, struct attachment *attachment)
@@ -43,6 +49,61 @@ void attachment_schedule(struct control *control, struct attachment *attachment,
         control->attachments.due_boot_ms = boot_ms;
 }
 
+struct alias_search {
+    struct bytes source;
+    void (*visit)(void *context, const struct store_object *alias);
+    void *context;
+};
+
+static struct bytes csi_source_of(const struct store_object *pv)
+{
+    return slice_member(slice_from_member(pv->body, "spec"), "csi");
+}
+
+static bool visit_if_alias(void *context, const struct store_object *pv)
+{
+    const struct alias_search *search = context;
+    const struct bytes source = csi_source_of(pv);
+    if (bytes_equal(slice_member(source, "volumeHandle"),
+                    slice_member(search->source, "volumeHandle")) &&
+        bytes_equal(slice_member(source, "driver"), slice_member(search->source, "driver")))
+        search->visit(search->context, pv);
+    return true;
+}
+
+void attachment_each_alias(const struct store *store, const struct store_object *pv,
+                           void (*visit)(void *context, const struct store_object *alias),
+                           void *context)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    store_each_object(store, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
+                      visit_if_alias, &(struct alias_search){csi_source_of(pv), visit, context});
+}
+
+static void note_alias(void *context, const struct store_object *alias)
+{
+    struct attachment *attachment = context;
+    json_auto_t *volume = model_body_parse(alias->body);
+    attachment->has_aliases |= strcmp(strrchr(alias->key, '/') + 1, attachment->volume) != 0;
+    attachment->needs_lease |= model_volume_is_exclusive(volume);
+}
+
+/* The strictest access mode applies to all PersistentVolumes of the same storage. */
+static void review_aliases(struct control *control, const struct control_view *view,
+                           struct attachment *attachment, const struct store_object *pv)
+{
+    attachment->revision = control->attachments.revision;
+    attachment->has_aliases = attachment->needs_lease = false;
+    attachment_each_alias(view->store, pv, note_alias, attachment);
+    control->run_bytes += ALIAS_SEARCH_BYTES;
+    if (!attachment->needs_lease || attachment->is_exclusive)
+        return;
+    attachment->is_exclusive = true;
+    attachment->is_ready = false;
+    attachment->tracked_boot_ms = view->now.boot_ms;
+    attachment_schedule(control, attachment, 0);
+}
+
 struct attachment *attachment_ensure(struct control *control, const struct control_view *view,
                                      const struct store_object *pv)
 {
@@ -56,10 +117,7 @@ struct attachment *attachment_ensure(struct control *control, const struct contr
     if (attachment == NULL) {
         attachment = MEM_NEW(struct attachment);
         memcpy(attachment->id, id, sizeof(id));
-        attachment->tracked_boot_ms = view->now.boot_ms;
         attachment->disk_sequence = view->disk_requested;
-        /* Running pods rely on this, so it ignores later changes to the access modes. */
-        attachment->is_exclusive = model_volume_is_exclusive(volume);
         TAILQ_INSERT_TAIL(&control->attachments.list, attachment, link);
         attachment_schedule(control, attachment, 0);
     }
@@ -69,6 +127,8 @@ struct attachment *attachment_ensure(struct control *control, const struct contr
                       field_text(volume, "spec.claimRef.name")))
         (void)model_key_format(&key, attachment->claim_key);
     (void)model_uid_parse(field_text(volume, "spec.claimRef.uid"), attachment->claim_uid);
+    if (attachment->revision != control->attachments.revision)
+        review_aliases(control, view, attachment, pv);
     return attachment;
 }
 
@@ -90,6 +150,12 @@ void attachments_note_extension(struct control *control,
             lease->ballot = response->ballot;
         attachment_schedule(control, attachment, 0);
     }
+}
+
+bool attachment_is_in_use(const struct control *control, const struct attachment *attachment)
+{
+    return attachment->has_started_pods || attachment->is_mounted ||
+           !control->attachments.knows_mounts;
 }
 
 bool attachment_serves(const struct attachment *attachment, const struct control_pod *pod)

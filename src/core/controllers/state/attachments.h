@@ -53,9 +53,14 @@ struct attachment {
     char volume[MODEL_NAME_CHARS_MAX + 1];    /* A PersistentVolume with that ID. */
     char claim_key[MODEL_KEY_TEXT_BYTES_MAX]; /* Its PVC, or "". */
     uint8_t claim_uid[16];
-    bool is_exclusive;
-    bool is_stale;   /* Another node may have used the volume since it was mounted here. */
-    bool is_mounted; /* As the agent last reported, along with `expanded_bytes`. */
+    uint64_t revision; /* That of the table when the next two were computed. */
+    bool has_aliases;  /* Several PersistentVolumes have the ID. */
+    bool needs_lease;  /* One of them allows only one node. */
+    bool is_exclusive; /* It follows `needs_lease`, but stays set while the volume is in use. */
+    bool has_started_pods;
+    bool is_annotated; /* A PersistentVolume is pinned to this node, or about to be. */
+    bool is_stale;     /* Another node may have used the volume since it was mounted here. */
+    bool is_mounted;   /* As the agent last reported, along with `expanded_bytes`. */
     uint64_t expanded_bytes;
     bool is_network; /* The agent has seen that it is no block device. */
     boot_ms_t tracked_boot_ms, due_boot_ms;
@@ -67,6 +72,7 @@ struct attachment {
     uint8_t new_uid[16], replaced_uid[16];
     /* The last one whose deletion this agent has requested. The request may still take effect. */
     uint8_t deleted_uid[16];
+    uint8_t shared_uid[16];            /* The one that this agent uses for a shared volume. */
     bool is_ready;                     /* Pods may start, if the lease allows it. */
     char obstacle[PLACE_REASON_BYTES]; /* Why they may not; "" if that should not last. */
 };
@@ -74,6 +80,7 @@ struct attachment {
 struct attachments {
     TAILQ_HEAD(, attachment) list;
     boot_ms_t due_boot_ms;
+    uint64_t revision; /* Rises with each change to a PersistentVolume. */
     bool knows_mounts; /* The agent has reported them. */
 };
 
@@ -84,6 +91,11 @@ struct attachment *attachment_find(const struct control *control, const char *id
 /* Returns the entry for a PersistentVolume, or NULL unless `pv` is an external one. */
 struct attachment *attachment_ensure(struct control *control, const struct control_view *view,
                                      const struct store_object *pv);
+/* Visits the PersistentVolumes with the same driver and handle as `pv`, including itself. O(all
+ * PersistentVolumes). */
+void attachment_each_alias(const struct store *store, const struct store_object *pv,
+                           void (*visit)(void *context, const struct store_object *alias),
+                           void *context);
 void attachment_remove(struct attachments *attachments, struct attachment *attachment);
 /* Schedules a reconciliation no later than `boot_ms`. */
 void attachment_schedule(struct control *control, struct attachment *attachment, boot_ms_t boot_ms);
@@ -92,6 +104,8 @@ void attachments_note_extension(struct control *control,
                                 const struct control_lease_response *response,
                                 boot_ms_t now_boot_ms);
 
+/* Returns true if this node may be writing to the volume. */
+bool attachment_is_in_use(const struct control *control, const struct attachment *attachment);
 /* Returns true if the pod is unfinished, and uses the volume or waits for it. */
 bool attachment_serves(const struct attachment *attachment, const struct control_pod *pod);
 /* Returns the time until which the pod's external volumes let it run: BOOT_MS_NEVER if there is no

@@ -8,6 +8,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/ascii.h"
+#include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "claims/matching.h"
@@ -16,7 +18,6 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
-#include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -24,8 +25,9 @@
 #include "replication.h"
 #include "writes/writer.h"
 
-/* How often a VolumeAttachment's node is checked. */
-#define SURVEY_MS 10000
+/* Real attachers add a finalizer with this prefix before they attach a volume. For a driver without
+ * ControllerPublishVolume, external-attacher adds none, and reports success at once. */
+#define ATTACHER_FINALIZER "external-attacher/"
 
 /* One reconciliation. */
 struct attaching {
@@ -48,6 +50,16 @@ __attribute__((format(printf, 2, 3))) static bool hold_back(const struct attachi
                     arguments);
     va_end(arguments);
     return false;
+}
+
+static bool await_unmount(const struct attaching *work, uint64_t node, const char *name)
+{
+    if (node_find(work->ctx->view, node).presence == CONTROL_NODE_PRESENT)
+        return hold_back(work, "%.60s has yet to unmount the volume", name);
+    return hold_back(work,
+                     "the volume may still be mounted on %.40s: start its agent, or power it off "
+                     "and run: shoal node remove %016" PRIx64,
+                     name, node);
 }
 
 /* ---- VolumeAttachments */
@@ -121,6 +133,16 @@ static bool is_attached(const struct attaching *work, const struct store_object 
                                                              : "has yet to attach");
 }
 
+/* Returns true if the deletion of a VolumeAttachment would make its attacher cut the node off. */
+static bool is_fenced(const struct store_object *object)
+{
+    json_auto_t *json = model_body_parse(object->body);
+    JSON_ARRAY_FOREACH (finalizer, field_at(json, "metadata.finalizers"))
+        if (string_has_prefix(json_text(finalizer), ATTACHER_FINALIZER))
+            return true;
+    return false;
+}
+
 static struct attachment_record own_record(const struct attaching *work)
 {
     const uint64_t self = work->ctx->control->config.node;
@@ -135,6 +157,7 @@ static struct attachment_record own_record(const struct attaching *work)
 static bool reconcile_shared(const struct attaching *work, bool has_pods)
 {
     const struct store_object *object = store_object(work->ctx->view->store, work->key);
+    struct attachment *attachment = work->attachment;
     struct attachment_record record = own_record(work);
     if (!has_pods)
         return object == NULL || detach(work, object);
@@ -142,7 +165,15 @@ static bool reconcile_shared(const struct attaching *work, bool has_pods)
         return true;
     if (object == NULL) {
         generate_attachment_uid(work->ctx->control, record.uid);
+        memcpy(attachment->shared_uid, record.uid, sizeof(record.uid));
         (void)create_attachment(work, &record);
+    } else if (attachment->has_started_pods) {
+        memcpy(attachment->shared_uid, object->uid, sizeof(object->uid));
+    } else if (memcmp(attachment->shared_uid, object->uid, sizeof(object->uid)) != 0) {
+        /* The attacher may have acted on a deletion that a power failure has undone. */
+        return attachment_is_in_use(work->ctx->control, attachment)
+                   ? hold_back(work, "the volume is still mounted from before the agent started")
+                   : detach(work, object);
     }
     return is_attached(work, object);
 }
@@ -261,18 +292,38 @@ static bool detach_others(const struct attaching *work, const char *kept_key)
     return false;
 }
 
-/* Returns true once pods may mount a volume that has no attacher. The shim stops them when the
- * lease ends, but a mounted block device keeps writing. Any volume may be one until it is
- * mounted. */
-static bool pin_unless_network(const struct attaching *work)
+/* Returns true once pods may mount the volume. The shim stops them when the lease ends, but a
+ * mounted block device keeps writing, unless an attacher cuts it off. Any volume may be one until
+ * it is mounted. */
+static bool pin_unless_safe(const struct attaching *work, bool has_attacher)
 {
     struct attachment *attachment = work->attachment;
     struct attachment_record record = attachment->lease.record;
     const bool was_pinned = record.is_pinned;
-    record.is_pinned = !attachment->is_network;
+    record.is_pinned = !has_attacher && !attachment->is_network;
     if (record.is_pinned != was_pinned)
         attachment_lease_write(work->ctx, attachment, &record);
-    return was_pinned || attachment->is_network;
+    if (record.is_pinned)
+        return attachment_pin_set(work->ctx, attachment, record.holder) && was_pinned;
+    if (!was_pinned)
+        (void)attachment_pin_clear(work->ctx, attachment);
+    return true;
+}
+
+/* Returns true once no other node has the volume mounted or attached. */
+static bool take_from_others(const struct attaching *work, const char *kept_key)
+{
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    const uint64_t node = attachment_pin_find_other(work->ctx, work->attachment, name);
+    if (node != 0)
+        return await_unmount(work, node, name);
+    if (!detach_others(work, kept_key))
+        return false;
+    /* Its pods may have started without a lease, so it must not be detached from them. */
+    return !work->needs_attacher || find_other_attachment(work, work->key, true) == NULL ||
+           hold_back(
+               work,
+               "another PersistentVolume with the same volumeHandle is attached to another node");
 }
 
 static bool attach_exclusively(const struct attaching *work)
@@ -285,17 +336,12 @@ static bool attach_exclusively(const struct attaching *work)
     const bool is_inherited = !is_gone && recorded->node != record.node;
     if (!is_gone && !is_inherited && work->attachment->is_mounted && strcmp(key, work->key) != 0)
         return hold_back(work, "the volume is still mounted under the node's former name");
-    if (!work->attachment->is_ready && !detach_others(work, is_inherited ? "" : work->key))
+    if (!work->attachment->is_ready && !take_from_others(work, is_inherited ? "" : work->key))
         return false;
     if (!work->needs_attacher)
-        return pin_unless_network(work);
+        return pin_unless_safe(work, false);
     const struct store_object *object = store_object(work->ctx->view->store, work->key);
     if (object == NULL && is_gone) {
-        /* Its pods have no lease if it is shared, so it must not be detached from them. */
-        if (find_other_attachment(work, work->key, true) != NULL)
-            return hold_back(
-                work,
-                "another PersistentVolume with the same volumeHandle is attached to another node");
         record_new(work, record);
     } else if (object == NULL) {
         create_recorded(work, key);
@@ -312,7 +358,8 @@ static bool attach_exclusively(const struct attaching *work)
     /* An unfinished write may yet set `is_detaching`. */
     const struct attachment_lease *lease = &work->attachment->lease;
     return is_attached(work, object) &&
-           (work->attachment->is_ready || (lease->is_known && lease->request == 0));
+           (work->attachment->is_ready || (lease->is_known && lease->request == 0)) &&
+           pin_unless_safe(work, is_fenced(object));
 }
 
 /* Detaches a volume that this node does not need, wherever it is attached, and releases its lease.
@@ -367,32 +414,28 @@ static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
         return false;
     why_name_node(work->ctx->view, lease->record.holder, &holder);
     if (attachment_lease_awaits_unmount(work->ctx, work->attachment))
-        return hold_back(work,
-                         "the volume may still be mounted on %.50s: start its agent, or power it "
-                         "off and remove it (shoal node remove)",
-                         buf_text(&holder));
-    return hold_back(work,
-                     "the volume is in use on %.60s, and its access mode allows only one node",
-                     buf_text(&holder));
+        return await_unmount(work, lease->record.holder, buf_text(&holder));
+    return hold_back(
+        work, "the volume is in use on %.60s, and %s allows only one node", buf_text(&holder),
+        model_volume_is_exclusive(work->volume) ? "its access mode"
+                                                : "another PersistentVolume with its volumeHandle");
 }
 
-/* Names the node whose unmount is awaited, because a restarted agent may know nothing of the
- * register that it has pinned. */
-static void announce_awaited_node(const struct attaching *work, const struct store_object *pv)
+/* Removes this node's pin if it has no use for it. Also restores that of an absent holder, whose
+ * restarted agent may have no other reason to release the register. Returns false if the entry is
+ * still needed for that. */
+static bool review_pins(const struct attaching *work, bool has_pods)
 {
-    const struct attachment_lease *lease = &work->attachment->lease;
-    char node[17];
-    if (!lease->is_known)
-        return;
-    json_auto_t *next = json_deep_copy(work->volume);
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, lease->record.holder);
-    if (attachment_lease_awaits_unmount(work->ctx, work->attachment))
-        model_annotate(next, MODEL_ANNOTATION_AWAITED_NODE, json_string(node));
-    else
-        (void)json_object_del(field_at(next, "metadata.annotations"),
-                              MODEL_ANNOTATION_AWAITED_NODE);
-    if (!json_equal(next, work->volume))
-        object_submit_if_current(work->ctx, pv, next);
+    const struct reconcile_context *ctx = work->ctx;
+    struct attachment *attachment = work->attachment;
+    const struct attachment_lease *lease = &attachment->lease;
+    const bool is_lost = lease->is_known && lease->record.holder != ctx->control->config.node;
+    if (is_lost && attachment_lease_awaits_unmount(ctx, attachment))
+        (void)attachment_pin_set(ctx, attachment, lease->record.holder);
+    if (has_pods && attachment->is_exclusive &&
+        (!is_lost || attachment_is_in_use(ctx->control, attachment)))
+        return true;
+    return attachment_pin_clear(ctx, attachment) || has_pods;
 }
 
 bool attaching_advance(const struct reconcile_context *ctx, struct attachment *attachment,
@@ -416,10 +459,10 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
     (void)snprintf(work.node_name, sizeof(work.node_name), "%.*s", (int)name.size_bytes,
                    (const char *)name.data);
     (void)model_attachment_key(volume, work.node_name, work.key);
-    if (attachment->is_exclusive && !work.needs_attacher)
-        announce_awaited_node(&work, pv);
-    return attachment->is_exclusive ? reconcile_exclusive(&work, has_pods)
-                                    : reconcile_shared(&work, has_pods);
+    const bool is_reviewed = review_pins(&work, has_pods);
+    const bool is_done = attachment->is_exclusive ? reconcile_exclusive(&work, has_pods)
+                                                  : reconcile_shared(&work, has_pods);
+    return is_reviewed && is_done;
 }
 
 /* ---- VolumeAttachments that nobody tracks: this node's after a restart, and those of nodes that
@@ -433,51 +476,28 @@ static bool has_abandoned(const struct control_view *view, uint64_t id)
             view->now.boot_ms >= node.since_boot_ms + ABANDONED_MS);
 }
 
-/* Returns the node whose ID is in an annotation, or 0. */
-static uint64_t annotated_node(const json_t *json, const char *name)
-{
-    uint64_t node = 0;
-    (void)model_node_id_parse(
-        json_text(json_object_get(field_at(json, "metadata.annotations"), name)), SIZE_MAX, &node);
-    return node;
-}
-
 static boot_ms_t survey_attachment(const struct object_view *view,
                                    const struct object_writer *writer)
 {
     const struct reconcile_context *ctx = writer->ctx;
     json_auto_t *json = model_body_parse(view->object->body);
-    const uint64_t node = annotated_node(json, MODEL_ANNOTATION_ATTACHED_NODE);
+    const json_t *annotations = field_at(json, "metadata.annotations");
+    uint64_t node = 0;
+    (void)model_node_id_parse(
+        json_text(json_object_get(annotations, MODEL_ANNOTATION_ATTACHED_NODE)), SIZE_MAX, &node);
     if (node == 0)
         return BOOT_MS_NEVER;
     const bool is_own = node == ctx->control->config.node;
     if (!is_own && (view->lacks_majority || !has_abandoned(view->cluster, node) ||
                     object_coordinator(view->cluster, view->object) != ctx->control->config.node))
-        return view->now.boot_ms + SURVEY_MS;
+        return view->now.boot_ms + CSI_SURVEY_MS;
     const struct store_object *pv =
         pv_find(view->store, field_text(json, "spec.source.persistentVolumeName"));
-    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
-    if (is_own || (pv != NULL && model_volume_is_exclusive(volume)))
-        (void)attachment_ensure(ctx->control, view->cluster, pv);
-    else
+    const struct attachment *attachment = attachment_ensure(ctx->control, view->cluster, pv);
+    if (!is_own && (attachment == NULL || !attachment->is_exclusive))
         (void)delete_attachment(ctx, view->object, field_text(json, "spec.attacher"));
-    return view->now.boot_ms + SURVEY_MS;
+    return view->now.boot_ms + CSI_SURVEY_MS;
 }
 
 const struct object_controller object_controller_attachments = {
     .kind = &model_kind_volumeattachment, .reconcile = survey_attachment};
-
-/* The entry releases the register, once the agent has reported that the volume is not mounted. */
-static boot_ms_t survey_awaited(const struct object_view *view, const struct object_writer *writer)
-{
-    if (!model_json_contains(view->object->body, MODEL_ANNOTATION_AWAITED_NODE, 0))
-        return BOOT_MS_NEVER;
-    json_auto_t *volume = model_body_parse(view->object->body);
-    if (annotated_node(volume, MODEL_ANNOTATION_AWAITED_NODE) != writer->ctx->control->config.node)
-        return BOOT_MS_NEVER;
-    (void)attachment_ensure(writer->ctx->control, view->cluster, view->object);
-    return view->now.boot_ms + SURVEY_MS;
-}
-
-const struct object_controller object_controller_awaited_volumes = {
-    .kind = &model_kind_persistentvolume, .finalizes = true, .reconcile = survey_awaited};

@@ -144,11 +144,9 @@ bool attachment_lease_awaits_unmount(const struct reconcile_context *ctx,
                                      const struct attachment *attachment)
 {
     const struct attachment_lease *lease = &attachment->lease;
-    const enum control_presence presence = node_find(ctx->view, lease->record.holder).presence;
-    /* A node that was removed is forgotten later, but an unknown one may also be new. */
     return lease->record.is_pinned && lease->record.holder != ctx->control->config.node &&
-           lease->age_ms >= LEASE_EXPIRED_MS && presence != CONTROL_NODE_REMOVED &&
-           (presence != CONTROL_NODE_FORGOTTEN || lease->age_ms < ABANDONED_MS);
+           lease->age_ms >= LEASE_EXPIRED_MS &&
+           !node_find(ctx->view, lease->record.holder).is_declared_off;
 }
 
 static void extend_attachment_lease(const struct reconcile_context *ctx,

@@ -2,6 +2,7 @@
  * volume are stopped before its lease expires. */
 #include <stdio.h>
 
+#include "claims/matching.h"
 #include "controllers/csi.h"
 #include "csi.h"
 #include "model/encoding/json_parser.h"
@@ -14,13 +15,19 @@
 
 /* ---- Pods */
 
-static bool has_local_pods(const struct control *control, const struct attachment *attachment)
+/* Returns true if a pod uses the volume or waits for it. Updates `has_started_pods`. */
+static bool survey_pods(const struct control *control, struct attachment *attachment)
 {
-    for (struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid))
-        if (attachment_serves(attachment, pod))
-            return true;
-    return false;
+    bool has_pods = false;
+    attachment->has_started_pods = false;
+    for (struct control_pod *pod = pods_first(control);
+         pod != NULL && !attachment->has_started_pods; pod = pods_after(control, pod->uid)) {
+        if (!attachment_serves(attachment, pod))
+            continue;
+        has_pods = true;
+        attachment->has_started_pods = pod->state != POD_ASSIGNED;
+    }
+    return has_pods;
 }
 
 /* Gives the running pods their deadline, and stops them shortly before it. */
@@ -58,15 +65,30 @@ static void fence_attached_pods(const struct reconcile_context *ctx, struct atta
 
 /* ---- Reconciling */
 
+/* Applies changes to the access modes. */
+static void follow_access_modes(const struct reconcile_context *ctx, struct attachment *attachment)
+{
+    struct control *control = ctx->control;
+    if (attachment->revision != control->attachments.revision)
+        (void)attachment_ensure(control, ctx->view, pv_find(ctx->view->store, attachment->volume));
+    if (attachment->needs_lease || !attachment->is_exclusive ||
+        attachment_is_in_use(control, attachment) || attachment->lease.request != 0 ||
+        attachment->lease.record.holder == control->config.node)
+        return;
+    attachment->is_exclusive = false;
+    attachment->lease = (struct attachment_lease){.is_known = false};
+}
+
 /* Returns false once the entry is no longer needed. */
 static bool reconcile_attachment(const struct reconcile_context *ctx, struct attachment *attachment)
 {
     struct control *control = ctx->control;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    const bool has_pods = has_local_pods(control, attachment), was_ready = attachment->is_ready;
+    const bool has_pods = survey_pods(control, attachment), was_ready = attachment->is_ready;
     const bool was_held = attachment_lease_is_held(ctx, attachment);
     const bool is_needed = has_pods || attachment->is_mounted || !control->attachments.knows_mounts;
     control->run_bytes += ATTACHMENT_BYTES;
+    follow_access_modes(ctx, attachment);
     attachment->due_boot_ms = now_boot_ms - now_boot_ms % VOLUME_TICK_MS + VOLUME_TICK_MS;
     if (!was_held) /* The next holder may replace a recorded UID. */
         memset(attachment->new_uid, 0, sizeof(attachment->new_uid));

@@ -9,6 +9,8 @@
 /* A volume that no other node needs stays attached to an unreachable node for as long as in
  * Kubernetes. Pods that share it may still run there. */
 #define ABANDONED_MS 360000
+/* How often the node that a VolumeAttachment or a pin names is checked. */
+#define CSI_SURVEY_MS 10000
 
 /* ---- external_claims.c: the PVCs of local pods */
 /* Lists the external PVCs of a pod that has yet to start. Stops the pod and returns false if a
@@ -42,6 +44,17 @@ void attachments_run(const struct reconcile_context *ctx);
  * true once that is done, and otherwise sets `obstacle`. */
 bool attaching_advance(const struct reconcile_context *ctx, struct attachment *attachment,
                        bool has_pods);
+
+/* ---- attachment_pins.c: the copy of a pin in the PersistentVolume */
+/* Returns another node to which the volume is pinned, and that has not been removed, or 0. */
+uint64_t attachment_pin_find_other(const struct reconcile_context *ctx,
+                                   const struct attachment *attachment,
+                                   char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
+/* Pins the volume to `node`, unless another has it. Returns true once that is stored. */
+bool attachment_pin_set(const struct reconcile_context *ctx, struct attachment *attachment,
+                        uint64_t node);
+/* Removes this node's pin. Returns true once there is none. */
+bool attachment_pin_clear(const struct reconcile_context *ctx, struct attachment *attachment);
 
 /* ---- attachment_lease.c: the register of an exclusive volume */
 /* Returns true if this node has the lease for long enough to start a pod. */

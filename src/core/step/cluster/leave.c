@@ -3,6 +3,7 @@
  * It announces its departure. A taint in its member record signals phases 1 and 2. */
 
 #include "base/bytes.h"
+#include "controllers/csi.h"
 #include "core_internal.h"
 #include "placement/eligibility.h"
 
@@ -168,7 +169,8 @@ void leaving_tick(struct core *core)
     bool late = leave->until_boot_ms <= core->now.boot_ms;
     if (leave->step == LEAVE_MOVING && (late || control_running(core->control) == 0))
         stop_rest(core);
-    if (leave->step != LEAVE_STOPPING || (!late && control_pods_count(core->control) > 0))
+    if (leave->step != LEAVE_STOPPING ||
+        (!late && (control_pods_count(core->control) > 0 || control_has_idle_pin(core->control))))
         return;
     leave->step = LEAVE_ANNOUNCING;
     leave->until_boot_ms = BOOT_MS_NEVER;

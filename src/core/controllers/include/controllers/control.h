@@ -46,6 +46,7 @@ struct control_node {
     enum control_presence presence;
     boot_ms_t since_boot_ms;
     bool is_suspect, is_leaving; /* Of a node that is present. */
+    bool is_declared_off;        /* It is down, and an administrator has run `shoal node remove`. */
     struct bytes name;           /* The node's name, or empty if unknown. Valid during the call. */
 };
 

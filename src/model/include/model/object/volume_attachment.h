@@ -10,9 +10,9 @@
 /* The PersistentVolume's claimRef.uid, once the PVC with that UID is known to be deleted. */
 #define MODEL_ANNOTATION_RELEASED "shoal.dev/released"
 
-/* On a PersistentVolume, the ID of a node that has lost its lease and has yet to confirm that the
- * volume is unmounted. It only prompts that node, and decides nothing. */
-#define MODEL_ANNOTATION_AWAITED_NODE "shoal.dev/awaits-unmount"
+/* On a PersistentVolume, "ID/NAME" of a node that may have it mounted, and that no attacher can cut
+ * off (docs/adr/0243). */
+#define MODEL_ANNOTATION_PINNED_NODE "shoal.dev/pinned-to"
 
 /* The ID of the node that a VolumeAttachment is for. Shoal leaves those without it alone. */
 #define MODEL_ANNOTATION_ATTACHED_NODE "shoal.dev/node-id"
@@ -26,6 +26,9 @@ bool model_volume_is_external(const json_t *volume);
 bool model_volume_is_exclusive(const json_t *volume);
 /* Returns true if it has MODEL_ANNOTATION_RELEASED for its current claimRef. */
 bool model_volume_is_released(const json_t *volume);
+/* Returns the ID in MODEL_ANNOTATION_PINNED_NODE of a canonical PersistentVolume, or 0. */
+uint64_t model_volume_pinned_node(struct bytes volume,
+                                  char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
 /* Identifies the storage behind an external PersistentVolume. Several may name the same. */
 void model_volume_id(const json_t *volume, char ret_id[static MODEL_VOLUME_ID_BYTES]);
 /* Builds the key of the volume's VolumeAttachment for a node, which has the same name as in
