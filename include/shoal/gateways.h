@@ -1,4 +1,4 @@
-/* Checks writes of the objects of the Gateway API (docs/adr/0238). */
+/* Checks writes of the objects of the Gateway API (docs/adr/0246). */
 #ifndef SHOAL_GATEWAYS_H
 #define SHOAL_GATEWAYS_H
 

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory_auto.h"
+#include "base/minmax.h"
 #include "services_internal.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
@@ -130,6 +131,20 @@ bool services_offer_floating(const struct services *services, const char *namesp
     return false;
 }
 
+bool services_floating_is_withheld(const struct services *services, uint32_t ip)
+{
+    const struct ingress_table *table = &services->ingresses;
+    if (services_floating_at(services, ip) != NULL)
+        return false;
+    for (size_t i = 0; i < services->entries_count; i++)
+        if (services->entries[i]->spec.floating_ip == ip)
+            return true;
+    for (size_t i = 0; i < table->records_count; i++)
+        if (ingress_record_ip(table->records[i]) == ip)
+            return true;
+    return false;
+}
+
 uint32_t services_choose_floating(const struct services *services, const char *namespace_name,
                                   const char *name, struct number_set reserved)
 {
@@ -147,7 +162,8 @@ uint32_t services_choose_floating(const struct services *services, const char *n
                 const uint32_t ip = (uint32_t)next;
                 const uint64_t score = priority | hash64_pair(seed, ip) >> 1;
                 if (score < best_score || services_floating_at(services, ip) != NULL ||
-                    contains(reserved, ip) || !permits(services, namespace_name, ip, true))
+                    contains(reserved, ip) || !permits(services, namespace_name, ip, true) ||
+                    services_floating_is_withheld(services, ip))
                     continue;
                 best_score = score;
                 best = ip;
@@ -293,7 +309,8 @@ static void grant(struct services *services, struct entry *entry)
 }
 
 /* Gives each address to the oldest Gateway that has stored it, unless a Service is older still.
- * `entries` are sorted by age. A Gateway keeps its address while it is not served. */
+ * `entries` are sorted by age. A Gateway keeps its address while it is not served. It counts as no
+ * older than Shoal's first class, because version 0.2.0 stored its annotation without a check. */
 static void grant_to_gateways(struct services *services, struct entry *const *entries, size_t count)
 {
     const struct ingress_table *table = &services->ingresses;
@@ -305,8 +322,9 @@ static void grant_to_gateways(struct services *services, struct entry *const *en
         const struct floating_address *used = services_floating_at(services, ip);
         bool is_taken = used != NULL && ingress_table_find(table, used->gateway)->created_wall_ms <=
                                             record->created_wall_ms;
-        for (size_t j = 0;
-             j < count && !is_taken && entries[j]->created_wall_ms <= record->created_wall_ms; j++)
+        const wall_ms_t since_wall_ms = max_u64(record->created_wall_ms, table->class_wall_ms);
+        for (size_t j = 0; j < count && !is_taken && entries[j]->created_wall_ms <= since_wall_ms;
+             j++)
             is_taken = entries[j]->spec.floating_ip == ip &&
                        services_pools_permit(services, entries[j]->namespace_name, ip);
         if (!is_taken)
@@ -335,4 +353,20 @@ void services_settle_floating(struct services *services)
     grant_to_gateways(services, entries, count);
     for (size_t i = 0; i < count; i++)
         grant(services, entries[i]);
+}
+
+void services_each_displaced_gateway(const struct services *services,
+                                     bool (*visit)(void *context, const char *key), void *context)
+{
+    const struct ingress_table *table = &services->ingresses;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *record = table->records[i];
+        const uint32_t ip = ingress_record_ip(record);
+        const struct floating_address *used = services_floating_at(services, ip);
+        if (used != NULL && strcmp(used->gateway, record->key) != 0 && record->is_served &&
+            record->gateway->report.spec.address.requested_ip == 0 &&
+            services_pools_permit(services, record->namespace_name, ip) &&
+            !visit(context, record->key))
+            return;
+    }
 }

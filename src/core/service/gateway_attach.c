@@ -1,17 +1,16 @@
-/* Attaches routes to the listeners that allow them, and checks what a write would attach. */
+/* Attaches routes to the listeners that allow them. */
 #include <string.h>
 
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "model/decode/workload.h"
-#include "service/refresh.h"
 #include "services_internal.h"
 #include "store/objects.h"
 
 /* The comparisons for attaching the routes of one kind in one namespace, which take a few
  * milliseconds. That is enough for 1,500 routes that each try all 64 listeners of a Gateway. */
 #define ATTACH_WORK_MAX ((size_t)1 << 18)
-/* What the lookup of a parent counts as, and an attachment, whose claim is sorted. */
+/* What the lookup of a parent counts as, and an attachment. */
 #define PARENT_WORK     16
 #define ATTACHMENT_WORK 32
 /* The combinations of listener and host name of one route. */
@@ -66,10 +65,25 @@ static void accept_gateway(const struct ingress_table *table, struct ingress_rec
 
 /* ---- Routes */
 
+const struct ingress_record *gateways_find_parent(const struct ingress_table *table,
+                                                  const struct model_gateway_ref *parent)
+{
+    return model_gateway_ref_is(parent, MODEL_GATEWAY_GROUP, "Gateway")
+               ? find_gateway_record(table, MODEL_GATEWAY, parent->namespace_name, parent->name)
+               : NULL;
+}
+
+bool gateways_names_listener(const struct model_gateway_ref *parent,
+                             const struct model_gateway_listener *listener)
+{
+    return (parent->section[0] == '\0' || strcmp(parent->section, listener->name) == 0) &&
+           (parent->port == 0 || parent->port == listener->port);
+}
+
 struct attacher {
     const struct ingress_table *table;
     const struct store *store;
-    const struct ingress_record *replacement; /* A Gateway that is being written, or NULL. */
+    bool is_draft; /* The route is being written. It attaches to any controller's Gateways. */
     /* The route before this one, and what it shares with those of its kind and namespace. */
     const struct ingress_record *last;
     size_t work;
@@ -170,9 +184,7 @@ static struct model_gateway_problem attach_to_parent(struct attacher *attacher,
     for (size_t i = 0; i < gateway->listeners_count && !is_exhausted(attacher, route); i++) {
         attacher->work++;
         attachment.listener = i;
-        if ((parent->section[0] != '\0' &&
-             strcmp(parent->section, gateway->listeners[i].name) != 0) ||
-            (parent->port != 0 && parent->port != gateway->listeners[i].port))
+        if (!gateways_names_listener(parent, &gateway->listeners[i]))
             continue;
         is_named = true;
         if (!listener_allows(attacher, &attachment))
@@ -196,31 +208,9 @@ static struct model_gateway_problem attach_to_parent(struct attacher *attacher,
     return no_problem;
 }
 
-static const struct ingress_record *find_parent(const struct attacher *attacher,
-                                                const struct model_gateway_ref *ref)
+static void attach_route(struct attacher *attacher, const struct ingress_record *record)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!model_gateway_ref_is(ref, MODEL_GATEWAY_GROUP, "Gateway") ||
-        !model_gateway_key(MODEL_GATEWAY, ref->namespace_name, ref->name, key))
-        return NULL;
-    const struct ingress_record *record =
-        attacher->replacement != NULL && strcmp(attacher->replacement->key, key) == 0
-            ? attacher->replacement
-            : ingress_table_find(attacher->table, key);
-    return record != NULL && record->gateway != NULL && record->gateway->report.is_own ? record
-                                                                                       : NULL;
-}
-
-/* The claims of a Gateway's listeners precede those of its routes. */
-static wall_ms_t claim_age(const struct ingress_record *route, wall_ms_t gateway_wall_ms)
-{
-    return max_u64(route->created_wall_ms, gateway_wall_ms + (gateway_wall_ms < UINT64_MAX));
-}
-
-/* Sets the attachments of `route`, which is the state of `record` or a copy of it. */
-static void attach_route(struct attacher *attacher, const struct ingress_record *record,
-                         struct gateway_record *route)
-{
+    struct gateway_record *route = record->gateway;
     struct gateway_report *report = &route->report;
     const struct ingress_record *last = attacher->last;
     if (last != NULL && (last->gateway->report.spec.kind != report->spec.kind ||
@@ -230,22 +220,21 @@ static void attach_route(struct attacher *attacher, const struct ingress_record 
     const size_t work_before = attacher->work;
     route->attachments_count = 0;
     report->is_own = false;
-    const bool has_budget = attacher->table->has_gateway_class && !is_exhausted(attacher, route);
-    attacher->work += attacher->table->has_gateway_class * PARENT_WORK * report->spec.parents_count;
+    const bool has_class = attacher->table->class_wall_ms != UINT64_MAX;
+    const bool has_budget = has_class && !is_exhausted(attacher, route);
+    attacher->work += has_class * PARENT_WORK * report->spec.parents_count;
     for (size_t i = 0; i < report->spec.parents_count; i++) {
         const struct ingress_record *gateway =
-            has_budget ? find_parent(attacher, &report->spec.parents[i]) : NULL;
+            has_budget ? gateways_find_parent(attacher->table, &report->spec.parents[i]) : NULL;
         struct gateway_parent_report *parent = &report->parents[i];
-        *parent = (struct gateway_parent_report){gateway != NULL, report->spec.problem, NULL};
+        *parent = (struct gateway_parent_report){gateway != NULL && gateway->is_served,
+                                                 report->spec.problem, NULL};
         report->is_own |= parent->is_own;
-        if (gateway != NULL && parent->accepted.reason == NULL)
-            parent->accepted =
-                attach_to_parent(attacher, route,
-                                 (struct attachment){.route = record,
-                                                     .gateway = gateway,
-                                                     .parent = i,
-                                                     .since_wall_ms = claim_age(
-                                                         record, gateway->gateway->since_wall_ms)});
+        if (gateway != NULL && (parent->is_own || attacher->is_draft) &&
+            parent->accepted.reason == NULL)
+            parent->accepted = attach_to_parent(
+                attacher, route,
+                (struct attachment){.route = record, .gateway = gateway, .parent = i});
     }
     route->work = attacher->work - work_before;
     route->is_too_large = is_exhausted(attacher, route);
@@ -274,7 +263,7 @@ static bool is_route_record(const struct ingress_record *record)
 void gateways_attach(struct ingress_table *table, const struct store *store)
 {
     struct attacher attacher = {.table = table, .store = store};
-    table->has_gateway_class = false;
+    table->class_wall_ms = UINT64_MAX;
     for (size_t i = 0; i < table->records_count; i++) {
         struct gateway_record *state = table->records[i]->gateway;
         if (state != NULL && state->report.spec.kind == MODEL_GATEWAY) {
@@ -282,203 +271,43 @@ void gateways_attach(struct ingress_table *table, const struct store *store)
         } else if (state != NULL && state->report.spec.kind == MODEL_GATEWAY_CLASS) {
             state->report.is_own = state->report.spec.is_for_shoal;
             state->report.accepted = state->report.spec.problem;
-            table->has_gateway_class |= state->report.is_own;
+            if (state->report.is_own)
+                table->class_wall_ms =
+                    min_u64(table->class_wall_ms, table->records[i]->created_wall_ms);
         }
     }
     for (size_t i = 0; i < table->records_count; i++)
         if (is_route_record(table->records[i])) {
-            attach_route(&attacher, table->records[i], table->records[i]->gateway);
+            attach_route(&attacher, table->records[i]);
             charge_route(table->records[i]);
         }
     attacher_reset(&attacher);
 }
 
-/* ---- Writes. A claim has the age of its objects, so an edit of an old one would take the host
- * from a newer owner. A write therefore must not add a claim that conflicts. */
-
-static bool has_attachment(const struct ingress_record *stored, const struct attachment *wanted)
+bool gateways_attach_draft(const struct ingress_table *table, const struct store *store,
+                           const struct ingress_record *stored, struct ingress_record *record,
+                           struct buf *reason)
 {
-    for (size_t i = 0; stored != NULL && i < stored->gateway->attachments_count; i++) {
-        const struct attachment *known = &stored->gateway->attachments[i];
-        if (strcmp(known->host, wanted->host) == 0 && strcmp(known->owner, wanted->owner) == 0 &&
-            known->since_wall_ms <= wanted->since_wall_ms)
-            return true;
-    }
-    return false;
-}
-
-static bool attachments_are_free(const struct ingress_table *table,
-                                 const struct ingress_record *stored,
-                                 const struct gateway_record *route, struct buf *reason)
-{
-    if (route->is_too_large && (stored == NULL || !stored->gateway->is_too_large)) {
-        buf_printf(reason,
-                   "the route has more than %d combinations of listener and hostname, or its "
-                   "namespace has too many; name the listeners with sectionName",
-                   ATTACHMENTS_MAX);
-        return false;
-    }
-    for (size_t i = 0; i < route->attachments_count; i++) {
-        const struct attachment *attachment = &route->attachments[i];
-        if (!has_attachment(stored, attachment) &&
-            !ingress_table_host_is_free(table, attachment->host, attachment->owner,
-                                        attachment->gateway->namespace_name, reason))
-            return false;
-    }
-    return true;
-}
-
-static bool has_listener_for(const struct ingress_record *stored, const char *host)
-{
-    const struct gateway_report *report =
-        stored != NULL && stored->is_served ? &stored->gateway->report : NULL;
-    for (size_t i = 0; report != NULL && i < report->spec.listeners_count; i++)
-        if (report->listeners[i].accepted.reason == NULL &&
-            strcmp(report->spec.listeners[i].hostname, host) == 0)
-            return true;
-    return false;
-}
-
-static const char *wanted_host(const struct model_gateway_object *route, size_t index)
-{
-    return route->hostnames_count > 0 ? route->hostnames[index] : "";
-}
-
-/* Returns true if the route, which may be NULL, asks this parent for this host. */
-static bool asks_for(const struct ingress_record *route, const struct model_gateway_ref *parent,
-                     const char *host)
-{
-    const struct model_gateway_object *spec = route != NULL ? &route->gateway->report.spec : NULL;
-    bool has_host = false, has_parent = false;
-    if (spec == NULL || spec->problem.reason != NULL)
-        return false;
-    for (size_t i = 0; i < spec->hostnames_count || i == 0; i++)
-        has_host |= strcmp(wanted_host(spec, i), host) == 0;
-    for (const struct model_gateway_ref *ref = spec->parents;
-         ref < spec->parents + spec->parents_count; ref++)
-        has_parent |= model_gateway_ref_is(ref, MODEL_GATEWAY_GROUP, "Gateway") &&
-                      strcmp(ref->namespace_name, parent->namespace_name) == 0 &&
-                      strcmp(ref->name, parent->name) == 0 &&
-                      strcmp(ref->section, parent->section) == 0 && ref->port == parent->port;
-    return has_host && has_parent;
-}
-
-/* Returns true if the route cannot take the host from its owner, whatever becomes of the parent.
- * Another node may be changing or creating that Gateway, and has not seen this route. */
-static bool is_harmless(const struct ingress_table *table, const struct ingress_record *route,
-                        const struct model_gateway_ref *parent, const char *host,
-                        struct buf *reason)
-{
-    const struct ingress_record *gateway =
-        find_gateway_record(table, MODEL_GATEWAY, parent->namespace_name, parent->name);
-    const wall_ms_t gateway_wall_ms = gateway == NULL ? UINT64_MAX
-                                      : has_listener_for(gateway, host) && host[0] != '\0'
-                                          ? gateway->gateway->since_wall_ms
-                                          : gateway->created_wall_ms;
-    if (ingress_table_claim_loses(table, host, claim_age(route, gateway_wall_ms)) ||
-        ingress_table_host_is_free(table, host,
-                                   host[0] != '\0' ? route->namespace_name : parent->namespace_name,
-                                   parent->namespace_name, reason))
+    const enum model_gateway_kind kind = record->gateway->report.spec.kind;
+    struct attacher attacher = {.table = table, .store = store, .is_draft = true};
+    if (kind == MODEL_GATEWAY)
+        accept_gateway(table, record);
+    if (!is_route_record(record))
         return true;
-    buf_printf(reason, "; the route could take it through the Gateway %s/%s",
-               parent->namespace_name, parent->name);
-    return false;
-}
-
-static bool additions_are_harmless(const struct ingress_table *table,
-                                   const struct ingress_record *stored,
-                                   const struct ingress_record *record, struct buf *reason)
-{
-    const struct model_gateway_object *spec = &record->gateway->report.spec;
-    for (size_t i = 0; i < spec->parents_count && table->has_gateway_class; i++)
-        for (size_t j = 0; j < spec->hostnames_count || j == 0; j++) {
-            const char *host = wanted_host(spec, j);
-            if (asks_for(record, &spec->parents[i], host) &&
-                !asks_for(stored, &spec->parents[i], host) &&
-                !is_harmless(table, record, &spec->parents[i], host, reason))
-                return false;
-        }
-    return true;
-}
-
-static bool route_write_is_allowed(struct attacher *attacher, const struct ingress_record *stored,
-                                   struct ingress_record *record, struct buf *reason)
-{
-    const struct ingress_table *table = attacher->table;
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *other = table->records[i];
-        if (other != stored && other->gateway != NULL &&
-            other->gateway->report.spec.kind == record->gateway->report.spec.kind &&
+        if (other != stored && other->gateway != NULL && other->gateway->report.spec.kind == kind &&
             strcmp(other->namespace_name, record->namespace_name) == 0)
-            attacher->work += other->gateway->work;
+            attacher.work += other->gateway->work;
     }
-    attach_route(attacher, record, record->gateway);
-    charge_route(record);
-    return attachments_are_free(table, stored, record->gateway, reason) &&
-           additions_are_harmless(table, stored, record, reason);
-}
-
-/* Attaches a copy of the route, as if the Gateway had been written. */
-static bool route_stays_free(struct attacher *attacher, const struct ingress_record *record,
-                             struct buf *reason)
-{
-    struct gateway_record copy = {.report.spec = record->gateway->report.spec};
-    copy.report.parents =
-        MEM_NEW_ARRAY(struct gateway_parent_report, copy.report.spec.parents_count + 1);
-    attach_route(attacher, record, &copy);
-    const bool is_free = attachments_are_free(attacher->table, record, &copy, reason);
-    if (!is_free)
-        buf_printf(reason, "; this concerns the %s %s",
-                   model_gateway_kinds[copy.report.spec.kind].info.name,
-                   strchr(record->key, '/') + 1);
-    mem_free(copy.attachments);
-    mem_free(copy.report.parents);
-    return is_free;
-}
-
-static bool gateway_write_is_allowed(struct attacher *attacher, const struct ingress_record *stored,
-                                     struct ingress_record *record, struct buf *reason)
-{
-    const struct ingress_table *table = attacher->table;
-    const struct gateway_report *report = &record->gateway->report;
-    accept_gateway(table, record);
-    for (size_t i = 0; i < report->spec.listeners_count && record->is_served; i++) {
-        const char *host = report->spec.listeners[i].hostname;
-        /* Its port may be that of another node's proxy. */
-        if (report->accepted.reason == NULL)
-            report->listeners[i].accepted = report->spec.listeners[i].problem;
-        if (host[0] != '\0' && report->listeners[i].accepted.reason == NULL &&
-            !has_listener_for(stored, host) &&
-            !ingress_table_host_is_free(table, host, record->namespace_name, NULL, reason))
-            return false;
-    }
-    attacher->replacement = record;
-    for (size_t i = 0; i < table->records_count && record->is_served; i++)
-        if (is_route_record(table->records[i]) &&
-            !route_stays_free(attacher, table->records[i], reason))
-            return false;
-    return true;
-}
-
-bool services_gateway_allows(const struct services *services, const struct store *store,
-                             const char *key, struct bytes body, struct buf *reason)
-{
-    const struct ingress_table *table = &services->ingresses;
-    const struct ingress_record *stored = ingress_table_find(table, key);
-    struct attacher attacher = {.table = table, .store = store};
-    struct ingress_record *record = ingress_record_new(&(struct store_object){
-        .key = key,
-        .body = body,
-        .created_wall_ms = stored != NULL ? stored->created_wall_ms : UINT64_MAX});
-    bool is_allowed = true;
-    if (is_route_record(record))
-        is_allowed = route_write_is_allowed(&attacher, stored, record, reason);
-    else if (record->gateway != NULL && record->gateway->report.spec.kind == MODEL_GATEWAY)
-        is_allowed = gateway_write_is_allowed(&attacher, stored, record, reason);
-    if (is_allowed && record->is_served)
-        is_allowed =
-            ingress_table_has_room(table, stored, record->namespace_name, record->usage, reason);
+    attach_route(&attacher, record);
     attacher_reset(&attacher);
-    ingress_record_free(record);
-    return is_allowed;
+    charge_route(record);
+    if (!record->gateway->is_too_large || (stored != NULL && stored->gateway->is_too_large))
+        return true;
+    buf_printf(reason,
+               "the route has more than %d combinations of listener and hostname, or its "
+               "namespace has too many; name the listeners with sectionName",
+               ATTACHMENTS_MAX);
+    return false;
 }

@@ -1,6 +1,6 @@
 /* The state of an object of the Gateway API in the Ingress table. The passes run in this order:
- * `gateways_attach`, `ingress_table_settle`, and `gateways_resolve`. Each recomputes its part for
- * all objects, so no pointer to another record outlives a change. */
+ * `gateways_attach`, `gateways_claim`, `ingress_table_settle`, and `gateways_resolve`. Each
+ * recomputes its part for all objects, so no pointer to another record outlives a change. */
 #ifndef SHOAL_SERVICE_GATEWAY_RECORD_H
 #define SHOAL_SERVICE_GATEWAY_RECORD_H
 
@@ -17,7 +17,6 @@ struct attachment {
     const char *host;
     /* The Gateway's namespace if `host` is the listener's own, and otherwise the route's. */
     const char *owner;
-    wall_ms_t since_wall_ms;
 
     /* Set by `gateways_resolve`. */
     bool is_served;
@@ -48,6 +47,21 @@ struct grant {
 /* Decides which objects are Shoal's, and attaches the routes to listeners. Sets the usage and
  * `is_served` of their records. */
 void gateways_attach(struct ingress_table *table, const struct store *store);
+/* Does the same for a `record` that would replace `stored`, which may be NULL. Returns false and
+ * appends the reason if it becomes too large. */
+bool gateways_attach_draft(const struct ingress_table *table, const struct store *store,
+                           const struct ingress_record *stored, struct ingress_record *record,
+                           struct buf *reason);
+/* Returns the Gateway that a route names, whatever its class, or NULL. */
+const struct ingress_record *gateways_find_parent(const struct ingress_table *table,
+                                                  const struct model_gateway_ref *parent);
+/* Returns true if the listener has the `sectionName` and `port` that the reference sets. */
+bool gateways_names_listener(const struct model_gateway_ref *parent,
+                             const struct model_gateway_listener *listener);
+
+/* ---- gateway_claims.c */
+/* Adds the claims of all Gateways and routes, if a GatewayClass names Shoal. */
+void gateways_claim(struct ingress_table *table);
 
 /* ---- gateway_references.c */
 /* Completes the reports, and gives a new revision to each record whose outcome has changed. */

@@ -342,6 +342,8 @@ static void note_outcome(struct ingress_table *table, struct ingress_record *rec
                          uint64_t revision)
 {
     hash = hash64_pair(hash, record->gateway->report.is_own);
+    for (size_t i = 0; i < record->hosts_count; i++)
+        hash = hash64_pair(hash, ingress_table_is_enclave(table, record, record->hosts[i].name));
     if (hash != record->problems_hash || record->revision == 0)
         table->revision = record->revision = revision;
     record->problems_hash = hash;

@@ -188,14 +188,14 @@ static void compile_route(struct compiler *compiler)
 /* A listener with a host name gets a default route, so that no other namespace's wildcard or
  * default backend receives the requests that none of its routes matches. So does a Gateway's
  * own address, which tells the proxy that the address is not shared. */
-static void add_default_route(struct compiler *compiler, const char *host, bool serves_http,
-                              bool serves_https)
+static void add_default_route(struct compiler *compiler, const char *host, uint32_t ip,
+                              bool serves_http, bool serves_https)
 {
     struct action action = action_of_status(compiler, 404);
     action.route.host = host;
     action.route.path = "";
     action.options.owner = compiler->record->namespace_name;
-    action.options.ip = compiler->record->gateway->report.ip;
+    action.options.ip = ip;
     action.options.serves_http = serves_http;
     action.options.serves_https = serves_https;
     add_compiled_route(compiler, &action);
@@ -237,16 +237,26 @@ static void compile_gateway(struct compiler *compiler)
         arena_alloc(compiler->arena, spec->listeners_count + served_count / SHARED_HOSTS_MAX,
                     sizeof(struct model_ingress_certificate));
     if (gateway->report.ip != 0)
-        add_default_route(compiler, "", true, true);
+        add_default_route(compiler, "", gateway->report.ip, true, true);
     for (size_t i = 0; i < spec->listeners_count; i++) {
         if (!gateways_listener_is_open(compiler->record, i))
             continue;
         if (spec->listeners[i].hostname[0] != '\0')
-            add_default_route(compiler, spec->listeners[i].hostname, !spec->listeners[i].is_https,
-                              spec->listeners[i].is_https);
+            add_default_route(compiler, spec->listeners[i].hostname, gateway->report.ip,
+                              !spec->listeners[i].is_https, spec->listeners[i].is_https);
         if (gateways_may_use_secret(compiler->services, spec, &spec->listeners[i]))
             add_listener_certificate(compiler, i);
     }
+}
+
+/* Keeps another namespace's wildcard from serving a host that the object has only reserved. The
+ * object could otherwise take that traffic whenever it likes. */
+static void close_enclaves(struct compiler *compiler)
+{
+    const struct ingress_record *record = compiler->record;
+    for (size_t i = 0; i < record->hosts_count; i++)
+        if (ingress_table_is_enclave(&compiler->services->ingresses, record, record->hosts[i].name))
+            add_default_route(compiler, record->hosts[i].name, 0, true, true);
 }
 
 bool services_ingress_routes(const struct services *services, const char *key, struct bytes body,
@@ -256,17 +266,19 @@ bool services_ingress_routes(const struct services *services, const char *key, s
     struct compiler compiler = {services, record, arena, ret_ingress};
     struct error ignored = ERROR_INIT;
     char name[MODEL_INGRESS_NAME_BYTES];
-    if (record == NULL || !record->is_admitted || !model_ingress_name(key, name))
+    if (record == NULL || !model_ingress_name(key, name))
         return false;
     if (record->gateway == NULL)
-        return model_ingress_decode(body, ret_ingress, &ignored) == 0;
+        return record->is_admitted && model_ingress_decode(body, ret_ingress, &ignored) == 0;
     *ret_ingress =
         model_ingress_empty(record->namespace_name, compiler_text(&compiler, "%s", name));
-    ret_ingress->routes =
-        arena_alloc(arena, record->usage.routes_count, sizeof(struct model_ingress_route));
-    if (record->gateway->report.spec.kind == MODEL_GATEWAY)
+    ret_ingress->routes = arena_alloc(
+        arena, record->is_admitted * record->usage.routes_count + record->hosts_count + 1,
+        sizeof(struct model_ingress_route));
+    if (record->is_admitted && record->gateway->report.spec.kind == MODEL_GATEWAY)
         compile_gateway(&compiler);
-    else
+    else if (record->is_admitted)
         compile_route(&compiler);
-    return true;
+    close_enclaves(&compiler);
+    return record->is_admitted || ret_ingress->routes_count > 0;
 }

@@ -25,50 +25,29 @@ static int compare_owners(const void *left, const void *right)
     if (order == 0)
         order = (int)a->host.is_fallback - (int)b->host.is_fallback;
     if (order == 0)
+        order = (int)a->is_guest - (int)b->is_guest;
+    if (order == 0)
         order = compare_u64(a->since_wall_ms, b->since_wall_ms);
     if (order == 0)
-        order = strcmp(a->key, b->key);
+        order = compare_ages(a->record, b->record);
     return order != 0 ? order : strcmp(a->namespace_name, b->namespace_name);
 }
 
-static void add_claim(struct ingress_table *table, struct host_owner claim)
-{
-    MEM_GROW(table->owners, table->owners_count, table->owners_capacity);
-    table->owners[table->owners_count++] = claim;
-}
-
-/* A listener without a host name claims nothing until a route attaches to it. */
 static void add_claims(struct ingress_table *table, const struct ingress_record *record)
 {
-    const struct gateway_record *state = record->gateway;
-    for (size_t i = 0; i < record->hosts_count; i++)
-        add_claim(table, (struct host_owner){record->hosts[i], record->namespace_name,
-                                             record->created_wall_ms, record->key});
-    for (size_t i = 0; state != NULL && i < state->report.spec.listeners_count; i++) {
-        const char *host = state->report.spec.listeners[i].hostname;
-        if (host[0] != '\0' && state->report.listeners[i].accepted.reason == NULL)
-            add_claim(table, (struct host_owner){{host, false},
-                                                 record->namespace_name,
-                                                 state->since_wall_ms,
-                                                 record->key});
-    }
-    for (size_t i = 0; state != NULL && i < state->attachments_count; i++) {
-        const struct attachment *attachment = &state->attachments[i];
-        add_claim(table, (struct host_owner){{attachment->host, false},
-                                             attachment->owner,
-                                             attachment->since_wall_ms,
-                                             record->key});
-    }
+    for (size_t i = 0; record->gateway == NULL && record->is_served && i < record->hosts_count; i++)
+        ingress_table_add_claim(table, (struct host_owner){.host = record->hosts[i],
+                                                           .namespace_name = record->namespace_name,
+                                                           .since_wall_ms = record->created_wall_ms,
+                                                           .record = record});
 }
 
 /* Assigns hosts to namespaces. An Ingress that is over budget keeps its hosts. Otherwise another
  * namespace could take one, only to lose it when the Ingress fits again. */
 static void settle_hosts(struct ingress_table *table)
 {
-    table->owners_count = 0;
     for (size_t i = 0; i < table->records_count; i++)
-        if (table->records[i]->is_served)
-            add_claims(table, table->records[i]);
+        add_claims(table, table->records[i]);
     const size_t count = table->owners_count;
     if (count > 0)
         qsort(table->owners, count, sizeof(table->owners[0]), compare_owners);
@@ -76,6 +55,9 @@ static void settle_hosts(struct ingress_table *table)
     for (size_t i = 0; i < count; i++)
         if (kept == 0 || strcmp(table->owners[kept - 1].host.name, table->owners[i].host.name) != 0)
             table->owners[kept++] = table->owners[i];
+        else if (strcmp(table->owners[kept - 1].namespace_name, table->owners[i].namespace_name) ==
+                 0)
+            table->owners[kept - 1].spans_labels |= table->owners[i].spans_labels;
     table->owners_count = kept;
 }
 
@@ -101,6 +83,45 @@ const char *services_host_owner(const struct services *services, const char *hos
 {
     const struct host_owner *owner = find_owner(&services->ingresses, host);
     return owner != NULL ? owner->namespace_name : NULL;
+}
+
+/* Returns the narrowest wildcard that reserves the host, other than the host itself. One that spans
+ * labels reserves them all, unless it is for a whole top-level domain. */
+static const struct host_owner *find_wildcard(const struct ingress_table *table, const char *host)
+{
+    buf_auto_t copy = BUF_INIT;
+    buf_printf(&copy, " %s", host); /* A wildcard replaces the byte before each dot in turn. */
+    char *first = strchr((char *)(uintptr_t)buf_text(&copy), '.');
+    for (char *dot = first; dot != NULL; dot = strchr(dot + 1, '.')) {
+        dot[-1] = '*';
+        const struct host_owner *owner = find_owner(table, dot - 1);
+        if (owner != NULL &&
+            (dot == first ? host[0] != '*' : owner->spans_labels && strchr(dot + 1, '.') != NULL))
+            return owner;
+    }
+    return NULL;
+}
+
+const struct host_owner *ingress_table_receiver(const struct ingress_table *table, const char *host)
+{
+    const struct host_owner *owner = find_owner(table, host);
+    if (owner == NULL)
+        return find_wildcard(table, host);
+    return owner->host.is_fallback ? NULL : owner;
+}
+
+bool ingress_table_is_covered(const struct ingress_table *table, const char *host,
+                              const char *namespace_name)
+{
+    return is_foreign(find_wildcard(table, host), namespace_name);
+}
+
+bool ingress_table_is_enclave(const struct ingress_table *table,
+                              const struct ingress_record *record, const char *host)
+{
+    const struct host_owner *owner = find_owner(table, host);
+    return owner != NULL && owner->record == record &&
+           ingress_table_is_covered(table, host, record->namespace_name);
 }
 
 bool ingress_wildcard_covers(const char *wildcard, const char *host)
@@ -277,35 +298,14 @@ uint64_t services_each_changed_ingress(const struct services *services, uint64_t
 
 /* ---- Writes */
 
-static bool has_host(const struct ingress_record *stored, const char *host)
-{
-    for (size_t i = 0; stored != NULL && i < stored->hosts_count; i++)
-        if (!stored->hosts[i].is_fallback && strcmp(stored->hosts[i].name, host) == 0)
-            return true;
-    return false;
-}
-
-/* Returns the owner of `host` or of its wildcard, or NULL. Ignores rules without a host. */
-static const struct host_owner *find_receiver(const struct ingress_table *table, const char *host)
-{
-    const struct host_owner *owner = find_owner(table, host);
-    const char *dot = strchr(host, '.');
-    if (owner != NULL || dot == NULL)
-        return owner != NULL && owner->host.is_fallback ? NULL : owner;
-    buf_auto_t wildcard = BUF_INIT;
-    buf_printf(&wildcard, "*%s", dot);
-    owner = find_owner(table, buf_text(&wildcard));
-    return owner;
-}
-
 static bool hosts_are_free(const struct ingress_table *table, const struct ingress_record *stored,
                            const struct model_ingress *ingress, struct buf *reason)
 {
     for (size_t i = 0; i < ingress->hosts_count; i++) {
         const struct model_ingress_host *host = &ingress->hosts[i];
-        const struct host_owner *owner = find_receiver(table, host->name);
+        const struct host_owner *owner = ingress_table_receiver(table, host->name);
         if (host->is_fallback || !is_foreign(owner, ingress->namespace_name) ||
-            has_host(stored, host->name))
+            ingress_record_has_host(stored, host->name))
             continue;
         put_foreign(host->name, owner, reason);
         buf_printf(reason, "; %s, or create the Ingress in that namespace",
@@ -328,14 +328,12 @@ static bool spares_catch_all(const struct ingress_table *table, const char *host
 }
 
 bool ingress_table_host_is_free(const struct ingress_table *table, const char *host,
-                                const char *namespace_name, const char *delegator,
-                                struct buf *reason)
+                                const char *namespace_name, struct buf *reason)
 {
-    const struct host_owner *owner = find_receiver(table, host);
+    const struct host_owner *owner = ingress_table_receiver(table, host);
     if (owner == NULL)
         return spares_catch_all(table, host, namespace_name, reason);
-    if (!is_foreign(owner, namespace_name) ||
-        (delegator != NULL && !is_foreign(owner, delegator) && strcmp(owner->host.name, host) != 0))
+    if (!is_foreign(owner, namespace_name))
         return true;
     put_foreign(host, owner, reason);
     buf_append_text(reason, host[0] != '\0' ? "; use another host" : "; set a hostname");

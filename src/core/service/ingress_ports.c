@@ -14,6 +14,7 @@ size_t services_read_ingresses(struct services *services, const struct store *st
         return 0;
     memcpy(table->ports, services->ingress_ports, sizeof(table->ports));
     gateways_attach(table, store);
+    gateways_claim(table);
     ingress_table_settle(table);
     services->references_stale = table->gateway_records_count > 0;
     for (size_t i = 0; i < table->records_count; i++) {
@@ -21,9 +22,9 @@ size_t services_read_ingresses(struct services *services, const struct store *st
         if (record->is_served && (oldest_wall_ms == 0 || record->created_wall_ms < oldest_wall_ms))
             oldest_wall_ms = record->created_wall_ms;
         if (ingress_record_ip(record) != 0)
-            addresses_hash =
-                hash64_pair(hash64(record->key, strlen(record->key), addresses_hash),
-                            hash64_pair(record->created_wall_ms, ingress_record_ip(record)));
+            addresses_hash = hash64_pair(hash64(record->key, strlen(record->key), addresses_hash),
+                                         hash64_pair(record->created_wall_ms ^ table->class_wall_ms,
+                                                     ingress_record_ip(record)));
     }
     services->addresses_stale |=
         oldest_wall_ms != services->ingress_wall_ms || addresses_hash != table->addresses_hash;

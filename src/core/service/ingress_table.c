@@ -70,6 +70,18 @@ static void measure_rule(const struct model_gateway_rule *rule, struct gateway_r
     }
 }
 
+/* The hostnames depend on nothing but the object itself (docs/adr/0246). */
+static void list_hostnames(struct ingress_record *record, const struct model_gateway_object *spec)
+{
+    record->hosts = arena_alloc(&record->arena, spec->hostnames_count + spec->listeners_count + 1,
+                                sizeof(record->hosts[0]));
+    for (size_t i = 0; i < spec->hostnames_count; i++)
+        record->hosts[record->hosts_count++].name = spec->hostnames[i];
+    for (size_t i = 0; i < spec->listeners_count && spec->problem.reason == NULL; i++)
+        if (spec->listeners[i].problem.reason == NULL && spec->listeners[i].hostname[0] != '\0')
+            record->hosts[record->hosts_count++].name = spec->listeners[i].hostname;
+}
+
 /* An object whose definition has the wrong scope is ignored. */
 static void read_gateway_object(struct ingress_record *record, enum model_gateway_kind kind,
                                 struct bytes body)
@@ -84,6 +96,7 @@ static void read_gateway_object(struct ingress_record *record, enum model_gatewa
         arena_alloc(&record->arena, spec->listeners_count + 1, sizeof(report->listeners[0]));
     report->parents =
         arena_alloc(&record->arena, spec->parents_count + 1, sizeof(report->parents[0]));
+    list_hostnames(record, spec);
     for (size_t i = 0; i < spec->rules_count; i++)
         measure_rule(&spec->rules[i], record->gateway);
     const size_t routes_count = spec->listeners_count + spec->address.is_wanted;
@@ -140,6 +153,20 @@ void ingress_record_free(struct ingress_record *record)
 uint32_t ingress_record_ip(const struct ingress_record *record)
 {
     return record->gateway != NULL ? record->gateway->report.spec.address.assigned_ip : 0;
+}
+
+bool ingress_record_has_host(const struct ingress_record *record, const char *host)
+{
+    for (size_t i = 0; record != NULL && i < record->hosts_count; i++)
+        if (!record->hosts[i].is_fallback && strcmp(record->hosts[i].name, host) == 0)
+            return true;
+    return false;
+}
+
+void ingress_table_add_claim(struct ingress_table *table, struct host_owner claim)
+{
+    MEM_GROW(table->owners, table->owners_count, table->owners_capacity);
+    table->owners[table->owners_count++] = claim;
 }
 
 void ingress_table_fini(struct ingress_table *table)

@@ -30,12 +30,14 @@ struct ingress_record {
     uint64_t problems_hash, revision;
 };
 
-/* A namespace's claim to a host. The oldest wins. */
+/* A namespace's claim to a host. The oldest wins, but any other precedes a guest's. */
 struct host_owner {
     struct model_ingress_host host;
     const char *namespace_name;
     wall_ms_t since_wall_ms;
-    const char *key; /* Of the object that makes the claim. */
+    bool is_guest;     /* A route makes it that names a Gateway of another namespace. */
+    bool spans_labels; /* As a wildcard, it matches several labels, as in the Gateway API. */
+    const struct ingress_record *record;
 };
 
 /* Invariant: `records` is sorted by key. `owners` is sorted by host, has each host once, and is
@@ -46,8 +48,8 @@ struct ingress_table {
     struct host_owner *owners;
     size_t owners_count, owners_capacity;
     size_t gateway_records_count;
-    bool has_gateway_class; /* One that names Shoal. */
-    struct grant *grants;   /* Sorted. */
+    wall_ms_t class_wall_ms; /* Of the oldest GatewayClass that names Shoal, or UINT64_MAX. */
+    struct grant *grants;    /* Sorted. */
     size_t grants_count, grants_capacity;
     uint16_t ports[2]; /* For HTTP and HTTPS on this node; 0 for none. */
     /* The highest usage of any namespace, counting Ingresses that were not admitted. */
@@ -62,23 +64,34 @@ struct ingress_record *ingress_record_new(const struct store_object *object);
 void ingress_record_free(struct ingress_record *record);
 /* Returns the floating address that a Gateway has stored; 0 for none or for another object. */
 uint32_t ingress_record_ip(const struct ingress_record *record);
+/* Returns true if the record, which may be NULL, names the host. */
+bool ingress_record_has_host(const struct ingress_record *record, const char *host);
 /* Decodes changed objects and subtracts the work from the budget `*steps`. Returns true once all
  * are decoded. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);
 struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key);
 struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes);
+void ingress_table_add_claim(struct ingress_table *table, struct host_owner claim);
 
 /* ---- ingress_owners.c */
-/* Decides host ownership and admission. O(hosts log hosts). */
+/* Adds the claims of the Ingresses, and decides host ownership and admission. Call it once after
+ * each refresh. O(hosts log hosts). */
 void ingress_table_settle(struct ingress_table *table);
 /* Returns true if an older claim than one of this age exists for the very same host. */
 bool ingress_table_claim_loses(const struct ingress_table *table, const char *host,
                                wall_ms_t since_wall_ms);
-/* These check a write, and append the reason if they return false. A wildcard of `delegator`, which
- * may be NULL, does not keep the namespace from having the host. */
+/* Returns the owner of `host` or else of its wildcard, or NULL. Ignores a default backend. */
+const struct host_owner *ingress_table_receiver(const struct ingress_table *table,
+                                                const char *host);
+/* Returns true if another namespace's wildcard covers the host. */
+bool ingress_table_is_covered(const struct ingress_table *table, const char *host,
+                              const char *namespace_name);
+/* Returns true if the record has won such a host. */
+bool ingress_table_is_enclave(const struct ingress_table *table,
+                              const struct ingress_record *record, const char *host);
+/* These check a write, and append the reason if they return false. */
 bool ingress_table_host_is_free(const struct ingress_table *table, const char *host,
-                                const char *namespace_name, const char *delegator,
-                                struct buf *reason);
+                                const char *namespace_name, struct buf *reason);
 bool ingress_table_has_room(const struct ingress_table *table, const struct ingress_record *stored,
                             const char *namespace_name, struct ingress_usage usage,
                             struct buf *reason);

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory_auto.h"
+#include "base/prng.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -16,6 +17,7 @@
 #include "model/validation/canonical.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
+#include "shoal/floating.h"
 #include "shoal/gateways.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
@@ -83,15 +85,20 @@ static void apply(const char *manifest)
     model_issues_fini(&issues);
 }
 
-static void apply_ingress(const char *namespace_name, const char *host)
+static const char *ingress_for(const char *namespace_name, const char *host)
 {
-    char manifest[400];
+    static char manifest[400];
     (void)snprintf(manifest, sizeof(manifest),
                    "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: i, "
                    "namespace: %s}, spec: {rules: [{host: '%s', http: {paths: [{path: /, pathType: "
                    "Prefix, backend: {service: {name: web, port: {number: 80}}}}]}}]}}",
                    namespace_name, host);
-    apply(manifest);
+    return manifest;
+}
+
+static void apply_ingress(const char *namespace_name, const char *host)
+{
+    apply(ingress_for(namespace_name, host));
 }
 
 /* Returns why the API would reject the write, or "". */
@@ -309,7 +316,9 @@ static const struct {
 } attachments[] = {
     {"{name: a, hostname: '*.a.io', " OPEN "}",
      PARENT ", hostnames: [x.y.a.io, a.io, '*.io', '*.a.io', '*.b.a.io', xa.io]",
-     "http red:x.y.a.io/ => 500;http infra:*.a.io/ => 500;http red:*.b.a.io/ => 500;", "[]"},
+     "http red:x.y.a.io/ => 500;http infra:*.a.io/ => 500;http red:*.b.a.io/ => 500;"
+     "http https red:x.y.a.io => 404;http https red:*.b.a.io => 404;",
+     "[]"},
     {"{name: a, hostname: a.io, " OPEN "}, {name: b, hostname: a.io, " TLS
      ", allowedRoutes: {namespaces: {from: All}}}",
      PARENT, "http https infra:a.io/ => 500;", "[]"},
@@ -443,10 +452,11 @@ END_TEST
 START_TEST(a_host_belongs_to_one_namespace_across_ingresses_and_routes)
 {
     apply_ingress("blue", "a.io");
-    put("HTTPRoute blue/r", ROUTE_FOR("b.io"));
+    put("HTTPRoute blue/r", "{parentRefs: [{name: g}], hostnames: [b.io]}");
     ck_assert_str_eq(rejection("HTTPRoute blue/s", ROUTE_FOR("a.io")), "");
     ck_assert_str_eq(rejection("HTTPRoute red/r", ROUTE_FOR("a.io")),
-                     "the host a.io belongs to the namespace blue; use another host");
+                     "the host a.io belongs to the namespace blue; use another host, or a Gateway "
+                     "of that namespace that allows this route");
     ck_assert_str_ne(rejection("GRPCRoute red/r", ROUTE_FOR("b.io")), "");
     ck_assert_str_ne(rejection("Gateway infra/g", GATEWAY_FOR("b.io")), "");
 
@@ -465,39 +475,71 @@ START_TEST(a_host_belongs_to_one_namespace_across_ingresses_and_routes)
 }
 END_TEST
 
-START_TEST(an_old_route_cannot_take_a_host_through_its_gateway)
+#define OWN_ROUTE(hosts) "{parentRefs: [{name: g}], hostnames: [" hosts "]}"
+
+static const char *owner_of(const char *host)
 {
-    put("Gateway red/g", GATEWAY_FOR("red.io"));
-    put("HTTPRoute red/r", "{parentRefs: [{name: g}], hostnames: [a.io]}");
-    apply_ingress("blue", "a.io");
-    ck_assert_str_eq(
-        rejection("Gateway red/g", "{gatewayClassName: shoal, listeners: [{" OPEN "}]}"),
-        "the host a.io belongs to the namespace blue; use another host; this concerns the "
-        "HTTPRoute red/r");
+    const char *owner = services_host_owner(core_services(c.peers[0].core), host);
+    return owner != NULL ? owner : "";
+}
+
+START_TEST(a_hostname_is_reserved_before_it_is_served)
+{
+    put("HTTPRoute red/r", OWN_ROUTE("a.io, x.b.io"));
+    put("Gateway red/h", "{gatewayClassName: later, listeners: [{hostname: c.io, " OPEN "}]}");
+    ck_assert_str_eq(rejection("Gateway blue/g", GATEWAY_FOR("a.io")),
+                     "the host a.io belongs to the namespace red; use another host");
+    ck_assert_str_ne(rejection("HTTPRoute blue/r", ROUTE_FOR("c.io")), "");
+    ck_assert_str_eq(routes("HTTPRoute red/r"), "");
+    apply_ingress("blue", "*.b.io");
+    ck_assert_str_eq(routes("HTTPRoute red/r"), "http https red:x.b.io => 404;");
+    ck_assert_str_ne(rejection("HTTPRoute red/r", OWN_ROUTE("y.b.io")), "");
 }
 END_TEST
 
-#define OWN_ROUTE(hosts) "{parentRefs: [{name: g}], hostnames: [" hosts "]}"
-
-/* Another node could open the listener at the same time, or create the Gateway. */
-START_TEST(a_route_cannot_prepare_to_take_a_host)
+/* Another node could write the other half at the same time. */
+START_TEST(neither_half_of_a_catch_all_can_prepare_to_take_it)
 {
+    static const char hostless[] = "{gatewayClassName: shoal, listeners: [{" OPEN "}]}";
     put("Gateway red/g", GATEWAY_FOR("red.io"));
     put("HTTPRoute red/r", OWN_ROUTE("red.io"));
-    apply_ingress("blue", "a.io");
-    apply_ingress("green", "*.b.io");
-    apply_ingress("black", "");
-    ck_assert_str_eq(rejection("HTTPRoute red/r", OWN_ROUTE("red.io, a.io")),
-                     "the host a.io belongs to the namespace blue; use another host; the route "
-                     "could take it through the Gateway red/g");
+    apply_ingress("blue", "");
     ck_assert_str_ne(rejection("HTTPRoute red/r", OWN_ROUTE("")), "");
-    ck_assert_str_ne(rejection("HTTPRoute gray/new", OWN_ROUTE("x.b.io")), "");
-    /* Its claims would be the newer ones. */
-    ck_assert_str_eq(rejection("HTTPRoute red/new", OWN_ROUTE("a.io")), "");
+    ck_assert_str_ne(rejection("Gateway red/g", hostless), "");
+    /* Their claims would be the newer ones. */
     ck_assert_str_eq(rejection("HTTPRoute red/new", OWN_ROUTE("")), "");
-    ck_assert_str_ne(rejection("Gateway red/g", "{gatewayClassName: shoal, listeners: [{hostname: "
-                                                "a.io, port: 8080, protocol: HTTP}]}"),
-                     "");
+    ck_assert_str_eq(rejection("Gateway red/new", hostless), "");
+}
+END_TEST
+
+START_TEST(a_shared_host_returns_to_its_listener)
+{
+    put("HTTPRoute red/r", ROUTE_FOR("red.io"));
+    put("Gateway infra/g", GATEWAY_FOR("a.io"));
+    ck_assert_str_eq(rejection("HTTPRoute red/r", ROUTE_FOR("a.io")), "");
+    put("HTTPRoute red/r", ROUTE_FOR("a.io"));
+    ck_assert_str_eq(owner_of("a.io"), "infra");
+    ck_assert_str_ne(rejection("HTTPRoute red/r", OWN_ROUTE("a.io")), "");
+    store(key_of("Gateway infra/g"), "");
+    ck_assert_str_ne(rejection("Gateway blue/g", GATEWAY_FOR("a.io")), "");
+    ck_assert_str_eq(rejection("Gateway infra/g", GATEWAY_FOR("a.io")), "");
+    put("Gateway infra/g", GATEWAY_FOR("a.io"));
+    ck_assert_str_eq(routes("HTTPRoute red/r"), "http infra:a.io/ => 500;");
+}
+END_TEST
+
+START_TEST(a_class_takes_nothing_from_ingresses)
+{
+    static const char class[] = "{controllerName: shoal.dev/gateway}";
+    put("GatewayClass /shoal", "{controllerName: example.com/other}");
+    put("Gateway red/g", GATEWAY_FOR("x.a.io"));
+    apply_ingress("blue", "*.a.io");
+    ck_assert_ptr_nonnull(strstr(rejection("GatewayClass /shoal", class), "cannot change"));
+    ck_assert_ptr_nonnull(strstr(rejection("GatewayClass /new", class), "in the Gateway red/g"));
+    apply_ingress("blue", "x.a.io");
+    ck_assert_str_eq(rejection("GatewayClass /new", class), "");
+    put("GatewayClass /new", class);
+    ck_assert_str_eq(owner_of("x.a.io"), "blue");
 }
 END_TEST
 
@@ -517,6 +559,8 @@ START_TEST(a_wildcard_cannot_take_a_top_level_domain_from_a_catch_all)
     ck_assert_str_ne(rejection("Gateway red/g", GATEWAY_FOR("*.com")), "");
     ck_assert_str_ne(rejection("HTTPRoute red/r", ROUTE_FOR("*.com")), "");
     ck_assert_str_eq(rejection("Gateway red/g", GATEWAY_FOR("*.a.com")), "");
+    put("Gateway blue/g", GATEWAY_FOR("*.com"));
+    ck_assert_str_eq(rejection("Gateway red/g", GATEWAY_FOR("x.a.com")), "");
 }
 END_TEST
 
@@ -528,6 +572,15 @@ START_TEST(only_the_owner_of_a_wildcard_delegates_its_names)
     ck_assert_str_ne(rejection("HTTPRoute red/r", "{parentRefs: [{name: g}], hostnames: [x.a.io]}"),
                      "");
     ck_assert_str_ne(rejection("Gateway red/g", GATEWAY_FOR("x.a.io")), "");
+    apply_ingress("infra", "*.c.io");
+    ck_assert_str_eq(rejection("Gateway red/g", GATEWAY_FOR("x.y.c.io")), "");
+    put("HTTPRoute infra/r", ROUTE_FOR("*.c.io"));
+    ck_assert_str_ne(rejection("Gateway red/g", GATEWAY_FOR("x.y.c.io")), "");
+    ck_assert_str_ne(rejection("Gateway red/g", GATEWAY_FOR("*.y.a.io")), "");
+    ck_assert_str_eq(rejection("HTTPRoute red/r", ROUTE_FOR("*.y.a.io")), "");
+    put("Gateway infra/g",
+        "{gatewayClassName: shoal, listeners: [{hostname: '*.a.io', port: 80, protocol: HTTP}]}");
+    ck_assert_str_ne(rejection("HTTPRoute red/r", ROUTE_FOR("x.a.io")), "");
 }
 END_TEST
 
@@ -566,8 +619,241 @@ START_TEST(a_namespace_exhausts_only_its_own_budget)
     for (size_t i = 0; i < 17; i++)
         buf_printf(&spec, "{name: a%zu, " OPEN "}, ", i);
     buf_append_text(&spec, "]}");
+    ck_assert_str_eq(rejection("Gateway infra/g", buf_text(&spec)), ""); /* No route blocks it. */
+    put("Gateway infra/g", buf_text(&spec));
+    ck_assert_str_eq(routes("HTTPRoute red/a"), "");
+    buf_clear(&spec);
     ck_assert_ptr_nonnull(
-        strstr(rejection("Gateway infra/g", buf_text(&spec)), "256 combinations"));
+        strstr(rejection("HTTPRoute gray/a", large_route(16, &spec)), "256 combinations"));
+}
+END_TEST
+
+START_TEST(hostnames_are_limited_even_if_they_are_not_served)
+{
+    buf_auto_t spec = BUF_INIT, name = BUF_INIT;
+    buf_append_text(&spec, "{gatewayClassName: other, listeners: [");
+    for (size_t i = 0; i < 64; i++)
+        buf_append_text(&spec, "{hostname: a.io, protocol: HTTP}, ");
+    buf_append_text(&spec, "]}");
+    MEM_AUTO char *body = body_of(parse_yaml(buf_text(&spec)));
+    for (size_t i = 0; i < 128; i++) {
+        buf_clear(&name);
+        buf_printf(&name, "Gateway red/g%zu", i);
+        (void)cluster_write(&c, 0, CORE_APPLY, key_of(buf_text(&name)), body, CORE_ACK_LOCAL, 0);
+    }
+    ck_assert_ptr_nonnull(strstr(rejection("HTTPRoute red/r", ROUTE_FOR("a.io")), "16384"));
+    ck_assert_str_eq(rejection("Gateway red/g0", buf_text(&spec)), "");
+}
+END_TEST
+
+/* ---- Random writes. A host that is served stays in its namespace until that gives it up. */
+
+enum random_kind { RANDOM_INGRESS, RANDOM_GATEWAY, RANDOM_ROUTE, RANDOM_LABEL, RANDOM_CLASS };
+
+struct random_write {
+    enum random_kind kind;
+    const char *namespace_name, *parent; /* The latter is the namespace of a route's Gateway. */
+    const char *host;                    /* NULL if the object does not exist. */
+    char key[MODEL_KEY_TEXT_BYTES_MAX], body[1000];
+};
+
+#define PICK(prng, array) (array)[prng_below(prng, COUNT(array))]
+static const uint64_t seeds[] = {1, 2, 4, 7, 31, 72};
+static const char *const tenants[] = {"red", "blue", "infra"};
+static const char *const random_hosts[] = {"x.a.io", "*.a.io", ""};
+static struct random_write written[40];
+static size_t written_count;
+
+static void set_custom(struct random_write *write, const char *name, const char *spec)
+{
+    MEM_AUTO char *body = body_of(parse_yaml(spec));
+    (void)snprintf(write->key, sizeof(write->key), "%s", key_of(name));
+    (void)snprintf(write->body, sizeof(write->body), "%s", body);
+}
+
+static void set_built_in(struct random_write *write, const char *manifest)
+{
+    struct model_objects objects;
+    struct model_issues issues;
+    ck_assert_int_eq(model_load(manifest, strlen(manifest), NULL, NULL, &objects, &issues), 0);
+    (void)model_key_format(&objects.items[0].key, write->key);
+    (void)snprintf(write->body, sizeof(write->body), "%s", objects.items[0].canonical);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+}
+
+static struct random_write draw_write(struct prng *prng, enum random_kind kind, const char *tenant)
+{
+    static const char *const classes[] = {"shoal", "shoal", "late"};
+    static const char *const from[] = {"All", "Same", "Selector, selector: {matchLabels: {a: b}}"};
+    static const char *const controllers[] = {"shoal.dev/gateway", "example.com/other",
+                                              "shoal.dev/gateway, parametersRef: {}"};
+    struct random_write write = {.kind = kind, .namespace_name = tenant};
+    buf_auto_t name = BUF_INIT, spec = BUF_INIT;
+    write.parent = PICK(prng, tenants);
+    write.host = PICK(prng, random_hosts);
+    const char *class = PICK(prng, classes);
+    const bool coin = prng_below(prng, 2) == 0;
+    if (kind == RANDOM_INGRESS) {
+        set_built_in(&write, ingress_for(tenant, write.host));
+    } else if (kind == RANDOM_LABEL) {
+        buf_printf(&spec,
+                   "{apiVersion: v1, kind: Namespace, metadata: {name: %s, labels: {a: %s}}}",
+                   tenant, coin ? "b" : "c");
+        set_built_in(&write, buf_text(&spec));
+    } else if (kind == RANDOM_GATEWAY) {
+        buf_printf(&name, "Gateway %s/g", tenant);
+        buf_printf(&spec,
+                   "{gatewayClassName: %s, listeners: [{hostname: '%s', port: 80, protocol: HTTP, "
+                   "allowedRoutes: {namespaces: {from: %s}}}]}",
+                   class, write.host, PICK(prng, from));
+    } else if (kind == RANDOM_ROUTE) {
+        const char *quote = write.host[0] != '\0' ? "'" : "";
+        buf_printf(&name, "HTTPRoute %s/r%d", tenant, (int)prng_below(prng, 2));
+        buf_printf(&spec,
+                   "{parentRefs: [%s{name: g, namespace: %s}], hostnames: [%s%s%s], rules: [{}]}",
+                   coin ? "{name: g}, " : "", write.parent, quote, write.host, quote);
+    } else {
+        buf_printf(&name, "GatewayClass /%s", class);
+        buf_printf(&spec, "{controllerName: %s}", coin ? controllers[0] : PICK(prng, controllers));
+    }
+    if (name.size_bytes > 0)
+        set_custom(&write, buf_text(&name), buf_text(&spec));
+    if (kind != RANDOM_LABEL && prng_below(prng, kind == RANDOM_INGRESS ? 2 : 4) == 0) {
+        write.host = NULL;
+        write.body[0] = '\0';
+    }
+    return write;
+}
+
+static bool api_accepts(const struct random_write *write)
+{
+    const struct services *services = core_services(c.peers[0].core);
+    const struct bytes body = bytes_of_string(write->body);
+    struct model_ingress ingress;
+    buf_clear(&text);
+    if (write->host == NULL || write->kind == RANDOM_LABEL)
+        return true;
+    if (write->kind != RANDOM_INGRESS)
+        return core_gateway_allows(c.peers[0].core, write->key, body, &text);
+    ck_assert_int_eq(model_ingress_decode(body, &ingress, &ERROR_INIT), 0);
+    const bool is_allowed = services_ingress_allows(services, write->key, &ingress, 0, &text);
+    model_ingress_fini(&ingress);
+    return is_allowed;
+}
+
+/* Returns the index in `tenants` of the namespace that has routes for the host, or -1. The default
+ * route with which an HTTPRoute closes a reserved name counts only if `counts_closed` is set. */
+static int find_server(const char *host, bool counts_closed)
+{
+    const char *owner = owner_of(host);
+    bool has_route = false;
+    for (size_t i = 0; i < written_count && !has_route; i++) {
+        struct model_ingress ingress;
+        struct arena arena;
+        arena_init(&arena, 0);
+        if (services_ingress_routes(core_services(c.peers[0].core), written[i].key,
+                                    bytes_of_string(written[i].body), &arena, &ingress)) {
+            for (const struct model_ingress_route *route = ingress.routes;
+                 route < ingress.routes + ingress.routes_count; route++)
+                has_route |=
+                    strcmp(route->host, host) == 0 &&
+                    (counts_closed || written[i].kind != RANDOM_ROUTE || route->path[0] != '\0') &&
+                    strcmp(owner, route->options != NULL ? route->options->owner
+                                                         : ingress.namespace_name) == 0;
+            model_ingress_fini(&ingress);
+        }
+        arena_fini(&arena);
+    }
+    for (int i = 0; i < COUNT(tenants) && has_route; i++)
+        if (strcmp(tenants[i], owner) == 0)
+            return i;
+    return -1;
+}
+
+static struct random_write *find_written(const char *key)
+{
+    for (size_t i = 0; i < written_count; i++)
+        if (strcmp(written[i].key, key) == 0)
+            return &written[i];
+    (void)snprintf(written[written_count].key, sizeof(written[0].key), "%s", key);
+    return &written[written_count++];
+}
+
+/* Returns true if the write may end the owner's claim to the host. */
+static bool gives_up(const struct random_write *write, const char *owner, const char *host)
+{
+    const struct random_write *old = find_written(write->key);
+    if (write->kind == RANDOM_CLASS)
+        return strstr(write->body, "shoal.dev") == NULL;
+    if (write->kind == RANDOM_LABEL || old->host == NULL || strcmp(old->host, host) != 0)
+        return false;
+    if (host[0] == '\0' && write->kind == RANDOM_ROUTE && strcmp(old->parent, owner) == 0)
+        return true;
+    return strcmp(write->namespace_name, owner) == 0 &&
+           (write->kind == RANDOM_ROUTE || host[0] == '\0' || write->host == NULL ||
+            strcmp(write->host, host) != 0);
+}
+
+/* Returns true if the write asks a Gateway of the wildcard's owner for the name under it. */
+static bool asks_for_name(const struct random_write *write, const char *owner)
+{
+    return write->kind == RANDOM_ROUTE && write->host == random_hosts[0] &&
+           strcmp(write->parent, owner) == 0;
+}
+
+/* Stores the writes, which different nodes have accepted at the same time. */
+static void store_and_check(const struct random_write *writes, size_t count, struct buf *history)
+{
+    int before[COUNT(random_hosts)];
+    bool may_move[COUNT(random_hosts)] = {false}, is_delegated = false;
+    for (int i = 0; i < COUNT(random_hosts); i++)
+        before[i] = find_server(random_hosts[i], false);
+    /* Requests for a name without routes go to the wildcard. */
+    const bool is_under_wildcard = find_server(random_hosts[0], true) < 0;
+    if (is_under_wildcard)
+        before[0] = before[1];
+    for (const struct random_write *write = writes; write < writes + count; write++) {
+        for (int i = 0; i < COUNT(random_hosts); i++)
+            may_move[i] |= before[i] >= 0 && gives_up(write, tenants[before[i]], random_hosts[i]);
+        is_delegated |= before[1] >= 0 && asks_for_name(write, tenants[before[1]]);
+        buf_printf(history, "%s %s %s\n", write > writes ? "+" : "-", write->key, write->body);
+        if (write->host != NULL || find_written(write->key)->host != NULL)
+            store(write->key, write->body);
+        *find_written(write->key) = *write;
+    }
+    may_move[0] |= is_under_wildcard && (may_move[1] || is_delegated);
+    for (int i = 0; i < COUNT(random_hosts); i++) {
+        const int after = find_server(random_hosts[i], true);
+        if (before[i] < 0 || may_move[i] || after < 0 || after == before[i])
+            continue;
+        (void)fputs(buf_text(history), stderr);
+        ck_abort_msg("%s took '%s' from %s", tenants[after], random_hosts[i], tenants[before[i]]);
+    }
+}
+
+START_TEST(no_sequence_of_writes_takes_a_served_host)
+{
+    static const enum random_kind kinds[] = {RANDOM_INGRESS, RANDOM_GATEWAY, RANDOM_GATEWAY,
+                                             RANDOM_ROUTE,   RANDOM_ROUTE,   RANDOM_ROUTE,
+                                             RANDOM_LABEL,   RANDOM_CLASS};
+    buf_auto_t history = BUF_INIT;
+    struct prng prng;
+    prng_seed(&prng, seeds[_i]);
+    store(key_of("Gateway infra/g"), "");
+    store(key_of("GatewayClass /shoal"), "");
+    for (size_t step = 0; step < 400; step++) {
+        const char *tenant = PICK(&prng, tenants);
+        struct random_write writes[2];
+        size_t count = 0;
+        for (size_t i = prng_below(&prng, 2); i < 2; i++) {
+            writes[count] = draw_write(&prng, PICK(&prng, kinds), tenant);
+            /* A tenant can race itself, but not an administrator's write of a class. */
+            if (count == 0 || (writes[0].kind != RANDOM_CLASS && writes[1].kind != RANDOM_CLASS))
+                count += api_accepts(&writes[count]);
+        }
+        store_and_check(writes, count, &history);
+    }
 }
 END_TEST
 
@@ -626,6 +912,34 @@ START_TEST(the_oldest_gateway_or_service_gets_an_address)
 }
 END_TEST
 
+START_TEST(a_gateway_that_loses_a_race_gets_another_address)
+{
+    apply(POOL);
+    put_gateway_at("Gateway red/a", "192.0.2.1");
+    put_gateway_at("Gateway blue/a", "192.0.2.1");
+    apply(BALANCER("other", "192.0.2.2"));
+    cluster_step(&c, 0,
+                 &(struct event){.kind = EVENT_FLOATING,
+                                 .floating = &(struct floating_report){.links_count = 0}});
+    cluster_run(&c, 1500);
+    ck_assert_str_eq(routes("Gateway red/a"), "http https red: => 404 @1;");
+    ck_assert_str_eq(routes("Gateway blue/a"), "http https blue: => 404 @3;");
+}
+END_TEST
+
+/* Version 0.2.0 stores any annotation on a Gateway. */
+START_TEST(a_gateway_from_before_the_class_takes_no_address)
+{
+    store(key_of("GatewayClass /shoal"), "");
+    apply(POOL);
+    put_gateway_at("Gateway red/a", "192.0.2.1");
+    apply(BALANCER("victim", "192.0.2.1"));
+    put("GatewayClass /shoal", "{controllerName: shoal.dev/gateway}");
+    ck_assert_uint_eq(
+        services_find(core_services(c.peers[0].core), "default", "victim")->floating_ip & 0xff, 1);
+}
+END_TEST
+
 /* ---- The status */
 
 START_TEST(a_gateway_reports_each_listener)
@@ -654,7 +968,11 @@ START_TEST(other_controllers_are_left_alone)
     ck_assert_str_eq(problems("GatewayClass /other"), "no status");
     ck_assert_str_eq(problems("Gateway red/g"), "no status");
     ck_assert_str_eq(problems("HTTPRoute red/r"), "no status");
-    ck_assert_ptr_null(services_host_owner(core_services(c.peers[0].core), "a.io"));
+    ck_assert_str_eq(routes("Gateway red/g"), "");
+    /* Its listeners share their hosts as Shoal's do. */
+    ck_assert_str_eq(rejection("HTTPRoute blue/r",
+                               "{parentRefs: [{name: g, namespace: red}], hostnames: [a.io]}"),
+                     "");
 
     put("HTTPRoute red/r", "{parentRefs: [{name: g}, {name: g, namespace: infra}]}");
     buf_printf(&body,
@@ -701,6 +1019,7 @@ int main(void)
 {
     Suite *suite = suite_create("core/gateway");
     TCase *tcase = tcase_create("one node"), *nodes = tcase_create("three nodes");
+    TCase *random = tcase_create("random");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, rules_compile_into_routes, 0, COUNT(rules));
@@ -708,18 +1027,27 @@ int main(void)
     tcase_add_loop_test(tcase, no_value_crashes_the_core, 0, COUNT(samples));
     tcase_add_test(tcase, a_reference_to_another_namespace_needs_a_grant);
     tcase_add_test(tcase, a_host_belongs_to_one_namespace_across_ingresses_and_routes);
-    tcase_add_test(tcase, an_old_route_cannot_take_a_host_through_its_gateway);
-    tcase_add_test(tcase, a_route_cannot_prepare_to_take_a_host);
+    tcase_add_test(tcase, a_hostname_is_reserved_before_it_is_served);
+    tcase_add_test(tcase, neither_half_of_a_catch_all_can_prepare_to_take_it);
+    tcase_add_test(tcase, a_shared_host_returns_to_its_listener);
+    tcase_add_test(tcase, a_class_takes_nothing_from_ingresses);
+    tcase_add_test(tcase, a_gateway_that_loses_a_race_gets_another_address);
+    tcase_add_test(tcase, a_gateway_from_before_the_class_takes_no_address);
     tcase_add_test(tcase, a_listener_keeps_its_host_from_an_older_route);
     tcase_add_test(tcase, a_wildcard_cannot_take_a_top_level_domain_from_a_catch_all);
     tcase_add_test(tcase, only_the_owner_of_a_wildcard_delegates_its_names);
     tcase_add_test(tcase, a_namespace_exhausts_only_its_own_budget);
+    tcase_add_test(tcase, hostnames_are_limited_even_if_they_are_not_served);
     tcase_add_test(tcase, a_gateway_serves_only_at_its_own_address);
     tcase_add_test(tcase, the_oldest_gateway_or_service_gets_an_address);
     tcase_add_test(tcase, a_gateway_reports_each_listener);
     tcase_add_test(tcase, other_controllers_are_left_alone);
     tcase_set_timeout(nodes, 60);
     tcase_add_test(nodes, one_node_writes_and_another_takes_over);
+    tcase_add_checked_fixture(random, setup, teardown);
+    tcase_set_timeout(random, 60);
+    tcase_add_loop_test(random, no_sequence_of_writes_takes_a_served_host, 0, COUNT(seeds));
+    suite_add_tcase(suite, random);
     suite_add_tcase(suite, tcase);
     suite_add_tcase(suite, nodes);
     SRunner *runner = srunner_create(suite);

@@ -10,6 +10,7 @@
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_parser.h"
 #include "model/load.h"
+#include "model/validation/canonical.h"
 #include "shoal/coordinator.h"
 #include "shoal/features.h"
 
@@ -37,7 +38,8 @@ void floating_take_report(struct core *core, const struct floating_report *repor
 {
     core->status_unpublished |= !is_same_report(&core->floating, report);
     core->floating = *report;
-    core->reallocate_boot_ms = core->now.boot_ms; /* Reports follow each change of a Service. */
+    /* Reports follow each change of a Service or Gateway. */
+    core->reallocate_boot_ms = core->now.boot_ms;
 }
 
 static bool is_drained(const struct wire_member *record)
@@ -293,7 +295,7 @@ const char *floating_explain(uint32_t ip, const struct floating_choice *choice, 
 }
 
 /* ---- Duplicate allocations. Two nodes may allocate the same address at once. The coordinator of
- * the Service that has lost it stores another one. */
+ * the Service or Gateway that has lost it stores another one. */
 
 #define REALLOCATE_RETRY_MS 1000
 #define SERVICES_MAX        100
@@ -303,7 +305,7 @@ struct reallocation {
     struct arena arena;
     const struct floating_nodes *nodes; /* NULL until needed. */
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_object object; /* The Service with its new address. */
+    struct model_object object; /* With its new address. A Gateway has only its body. */
 };
 
 static bool load_with_address(struct reallocation *reallocation, uint32_t ip)
@@ -321,20 +323,41 @@ static bool load_with_address(struct reallocation *reallocation, uint32_t ip)
     return is_valid;
 }
 
-static bool find_duplicate(void *context, const struct service *service)
+/* Returns 0 unless this node coordinates the object, and an address is free. */
+static uint32_t choose_another(struct reallocation *reallocation, const struct model_key *key)
 {
-    struct reallocation *reallocation = context;
     struct core *core = reallocation->core;
-    struct model_key key;
-    if (!service->floating_taken || service->spec->floating_is_requested ||
-        !model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name) ||
-        core_coordinator(core, model_key_format(&key, reallocation->key)) != core->node)
-        return true;
+    if (core_coordinator(core, model_key_format(key, reallocation->key)) != core->node)
+        return 0;
     if (reallocation->nodes == NULL)
         reallocation->nodes = core_floating_nodes(core, &reallocation->arena);
-    uint32_t ip = services_choose_floating(core->services, service->namespace_name, service->name,
-                                           floating_reserved(reallocation->nodes));
-    return ip == 0 || !load_with_address(reallocation, ip);
+    return services_choose_floating(core->services, key->namespace_name, key->name,
+                                    floating_reserved(reallocation->nodes));
+}
+
+static bool find_duplicate(void *context, const struct service *service)
+{
+    struct model_key key;
+    if (!service->floating_taken || service->spec->floating_is_requested ||
+        !model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
+        return true;
+    const uint32_t ip = choose_another(context, &key);
+    return ip == 0 || !load_with_address(context, ip);
+}
+
+static bool move_gateway(void *context, const char *text)
+{
+    struct reallocation *reallocation = context;
+    struct model_object *object = &reallocation->object;
+    struct core_object stored;
+    struct model_key key;
+    const uint32_t ip = model_key_parse(text, &key) ? choose_another(reallocation, &key) : 0;
+    if (ip == 0 || !core_object(reallocation->core, text, &stored))
+        return true;
+    json_auto_t *json = model_body_parse(stored.body);
+    model_service_set_floating_ip(json, ip);
+    object->canonical = model_dump_generated(json, &object->size_bytes);
+    return false;
 }
 
 void floating_reallocate(struct core *core)
@@ -346,12 +369,14 @@ void floating_reallocate(struct core *core)
         return;
     arena_init(&reallocation.arena, SIZE_MAX);
     services_each(core->services, NULL, find_duplicate, &reallocation);
+    if (object->canonical == NULL)
+        services_each_displaced_gateway(core->services, move_gateway, &reallocation);
     arena_fini(&reallocation.arena);
     core->reallocate_boot_ms = BOOT_MS_NEVER;
     if (object->canonical == NULL)
         return;
     effects_warn(core->effects,
-                 "%s: an older Service has the same floating address; allocating another",
+                 "%s: an older object has the same floating address; allocating another",
                  reallocation.key);
     (void)core->control_output.write_object(
         core,

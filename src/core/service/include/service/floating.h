@@ -45,6 +45,15 @@ bool services_pools_overlap(const struct services *services, struct number_range
 bool services_pools_permit(const struct services *services, const char *namespace_name,
                            uint32_t ip);
 
+/* Returns true if the address is not in use only because the pools no longer permit it for the
+ * object that has stored it. That object would take it back, so nothing else may have it.
+ * O(Services and Gateways). */
+bool services_floating_is_withheld(const struct services *services, uint32_t ip);
+/* Visits the keys of the Gateways that have lost an allocated address to an older object, until
+ * `visit` returns false. */
+void services_each_displaced_gateway(const struct services *services,
+                                     bool (*visit)(void *context, const char *key), void *context);
+
 /* Returns true if any pool assigns addresses to the namespace's Services automatically. */
 bool services_offer_floating(const struct services *services, const char *namespace_name);
 /* Returns a permitted address that is not in use, may be assigned automatically and is not among

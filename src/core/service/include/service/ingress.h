@@ -28,9 +28,9 @@ const char *services_foreign_host_under(const struct services *services, const c
                                         const char *namespace_name);
 /* Returns true if the Ingress with this key is for Shoal and within the budget. O(log n). */
 bool services_ingress_is_admitted(const struct services *services, const char *key);
-/* Returns false unless the object with this key and body is admitted. Otherwise sets its routes and
- * certificates, which are valid as long as both `arena` and the Service table. Release them with
- * `model_ingress_fini`. Serve only the routes whose namespace owns their host. */
+/* Returns false if the object with this key and body adds nothing to the proxy. Otherwise sets its
+ * routes and certificates, which are valid as long as both `arena` and the Service table. Release
+ * them with `model_ingress_fini`. Serve only the routes whose namespace owns their host. */
 bool services_ingress_routes(const struct services *services, const char *key, struct bytes body,
                              struct arena *arena, struct model_ingress *ret_ingress);
 /* Returns true if a namespace other than this one has an Ingress. O(n). */

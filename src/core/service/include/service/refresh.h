@@ -55,8 +55,8 @@ struct policy_result services_compile_policies(const struct services *services,
 const char *services_route_request(const struct services *services, const struct store *store,
                                    const struct tenant_request *request, struct address *to);
 
-/* Like `services_ingress_allows`, for an object of the Gateway API. It also checks the routes that
- * a Gateway would gain. Call after `services_refresh` has completed. */
+/* Like `services_ingress_allows`, for an object of the Gateway API. Call after
+ * `services_refresh` has completed. */
 bool services_gateway_allows(const struct services *services, const struct store *store,
                              const char *key, struct bytes body, struct buf *reason);
 
