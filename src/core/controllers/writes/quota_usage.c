@@ -8,8 +8,11 @@
 #include "base/json_foreach.h"
 #include "control_internal.h"
 #include "model/admission/quota.h"
+#include "model/decode/address_pool.h"
+#include "model/decode/gateway.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
@@ -325,6 +328,48 @@ static void add_custom_objects(const struct tally *tally, const json_t *quota, j
     }
 }
 
+static const char *gateways_prefix(const char *namespace_name,
+                                   char text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    (void)snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s/",
+                   model_gateway_kinds[MODEL_GATEWAY].key_prefix, namespace_name);
+    return text;
+}
+
+/* A Gateway's own address comes from the pools of LoadBalancer Services, and counts as one. */
+static void add_gateway(struct tally *tally, struct bytes body)
+{
+    static const char resource[] = "services.loadbalancers";
+    char ip[MODEL_IPV4_TEXT_BYTES];
+    if (!slice_text(slice_annotation(body, MODEL_ANNOTATION_FLOATING_ADDRESS), ip, sizeof(ip)) ||
+        model_ipv4_parse(ip) == 0)
+        return;
+    for (size_t i = 0; i < json_array_size(tally->quotas); i++) {
+        json_t *used = json_array_get(tally->used, i);
+        if (json_object_get(field_at(json_array_get(tally->quotas, i), "spec.hard"), resource))
+            (void)json_object_set_new(
+                used, resource,
+                json_integer(json_integer_value(json_object_get(used, resource)) + 1000));
+    }
+}
+
+static bool add_stored_gateway(void *context, const struct store_object *stored)
+{
+    struct tally *tally = context;
+    if (tally->key == NULL || strcmp(stored->key, tally->key) != 0)
+        add_gateway(tally, stored->body);
+    return true;
+}
+
+static void add_gateways(struct tally *tally)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    store_each_object(tally->view->store, gateways_prefix(tally->namespace_name, prefix),
+                      add_stored_gateway, tally);
+    if (tally->key != NULL && model_gateway_kind_of(tally->key) == MODEL_GATEWAY)
+        add_gateway(tally, tally->body);
+}
+
 /* Returns the usage as a new reference. */
 static json_t *add_up(struct tally tally)
 {
@@ -341,6 +386,8 @@ static json_t *add_up(struct tally tally)
     }
     for (size_t i = 0; tally.is_for_client && i < json_array_size(tally.quotas); i++)
         add_custom_objects(&tally, json_array_get(tally.quotas, i), json_array_get(tally.used, i));
+    if (tally.is_for_client)
+        add_gateways(&tally);
     json_decref(tally.scaled);
     json_decref(tally.running);
     return tally.used;
@@ -379,6 +426,8 @@ size_t control_quota_cost_bytes(const struct store *store, const char *namespace
             store_each_object(store, model_key_prefix(info, namespace_name, prefix), add_size,
                               &size_bytes);
     }
+    if (quotas_count > 0)
+        store_each_object(store, gateways_prefix(namespace_name, prefix), add_size, &size_bytes);
     return (size_bytes + 1) * quotas_count;
 }
 
