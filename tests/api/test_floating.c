@@ -50,7 +50,9 @@ static void expect(const char *method, const char *url, const char *body, int st
                    const char *text)
 {
     response_free(&response);
-    EXPECT(&rig, method, url, body, status, &response);
+    ask(&rig, method, url, strcmp(method, "PATCH") == 0 ? "application/merge-patch+json" : NULL,
+        body, &response);
+    ck_assert_msg(response.status == status, "%s %s: %s", method, url, response.text);
     ck_assert_msg(strstr(response.text, text) != NULL || strstr(response.head, text) != NULL,
                   "no %s in\n%s%s", text, response.head, response.text);
 }
@@ -265,6 +267,93 @@ START_TEST(services_of_one_namespace_share_an_address)
 }
 END_TEST
 
+START_TEST(a_pool_name_causes_a_warning)
+{
+    expect("POST", SERVICES, SHARING("a", "\"metallb.io/address-pool\":\"a\"", 1), 201,
+           "address-pool is ignored");
+}
+END_TEST
+
+/* ---- Gateways */
+
+#define GATEWAY_API "/apis/gateway.networking.k8s.io/v1"
+#define GATEWAYS    GATEWAY_API "/namespaces/default/gateways"
+#define DEFINITION(plural, kind, scope)                                                            \
+    "{\"metadata\":{\"name\":\"" plural ".gateway.networking.k8s.io\",\"annotations\":{"           \
+    "\"api-approved.kubernetes.io\":\"unapproved\"}},\"spec\":{\"group\":"                         \
+    "\"gateway.networking.k8s.io\",\"scope\":\"" scope "\",\"names\":{\"plural\":\"" plural        \
+    "\",\"kind\":\"" kind "\"},\"versions\":[{\"name\":\"v1\",\"served\":true,\"storage\":true,"   \
+    "\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\","                                        \
+    "\"x-kubernetes-preserve-unknown-fields\":true}}}]}}"
+#define OBJECT(kind, name, metadata, spec)                                                         \
+    "{\"apiVersion\":\"gateway.networking.k8s.io/v1\",\"kind\":\"" kind                            \
+    "\",\"metadata\":{" metadata "\"name\":\"" name "\"},\"spec\":{" spec "}}"
+#define GATEWAY(name, metadata) OBJECT("Gateway", name, metadata, "\"gatewayClassName\":\"c\"")
+#define STORES(last)            "floating-address\":\"192.0.2." #last "\""
+
+static void install_gateways(void)
+{
+    static const char url[] = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    expect("POST", url, DEFINITION("gateways", "Gateway", "Namespaced"), 201, "");
+    expect("POST", url, DEFINITION("gatewayclasses", "GatewayClass", "Cluster"), 201, "");
+    expect("POST", GATEWAY_API "/gatewayclasses",
+           OBJECT("GatewayClass", "c", "", "\"controllerName\":\"shoal.dev/gateway\""), 201, "");
+}
+
+START_TEST(an_annotation_takes_no_address_that_is_in_use)
+{
+    install_gateways();
+    expect("POST", POOLS, POOL("a", RANGE("192.0.2.8-192.0.2.9")), 201, "");
+    expect("POST", GATEWAYS, GATEWAY("old", ANNOTATION("none")), 201, "");
+    expect_no_address();
+    expect("POST", SERVICES, SERVICE("old", ANNOTATION("none"), REQUEST("192.0.2.9")), 201, "");
+    expect_no_address();
+    expect("POST", SERVICES, SERVICE("a", ANNOTATION("192.0.2.8"), ""), 201, STORES(8));
+    expect("POST", GATEWAYS, GATEWAY("a", ANNOTATION("192.0.2.8")), 201, STORES(9));
+    expect("PUT", SERVICES "/old", SERVICE("old", ANNOTATION("192.0.2.9"), ""), 200, "a Gateway");
+    expect_no_address();
+    expect("PATCH", GATEWAYS "/old", GATEWAY("old", ANNOTATION("192.0.2.9")), 422,
+           "no AddressPool");
+}
+END_TEST
+
+/* Its old object would take the address back if the pool admitted it again. */
+START_TEST(an_address_is_not_given_away_while_an_object_stores_it)
+{
+    static const char others[] = "/api/v1/namespaces/kube-public/services";
+    install_gateways();
+    expect("POST", POOLS, POOL("a", RANGE("192.0.2.8-192.0.2.9")), 201, "");
+    expect("POST", SERVICES, SERVICE("a", "", REQUEST("192.0.2.8")), 201, "");
+    expect("POST", GATEWAYS, GATEWAY("a", ""), 201, STORES(9));
+    expect("POST", POOLS,
+           POOL("b", RANGE("192.0.2.8-192.0.2.9") ",\"namespaces\":[\"kube-public\"]"), 201, "");
+    expect("POST", others, SERVICE("a", "", REQUEST("192.0.2.8")), 422, "still stored");
+    expect("POST", others, SERVICE("a", "", ""), 201, "no AddressPool has a free address");
+    expect("POST", GATEWAY_API "/namespaces/kube-public/gateways",
+           GATEWAY("a", ANNOTATION("192.0.2.9")), 422, "no AddressPool");
+    expect("DELETE", GATEWAYS "/a", NULL, 200, "");
+    expect("POST", others, SERVICE("b", "", ""), 201, HAS(9));
+}
+END_TEST
+
+START_TEST(the_quota_counts_the_addresses_of_gateways)
+{
+    static const char quotas[] = "/api/v1/namespaces/default/resourcequotas";
+    install_gateways();
+    expect("POST", POOLS, POOL("a", RANGE("192.0.2.8/29")), 201, "");
+    expect("POST", quotas,
+           "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"services.loadbalancers\":2}}}",
+           201, "");
+    expect("POST", SERVICES, SERVICE("a", "", ""), 201, "");
+    expect("POST", GATEWAYS, GATEWAY("a", ""), 201, "floating-address");
+    expect("POST", GATEWAYS, GATEWAY("b", ""), 403, "services.loadbalancers=1, used: 2");
+    expect("POST", SERVICES, SERVICE("b", "", ""), 403, "exceeded quota");
+    expect("POST", GATEWAYS, GATEWAY("b", ANNOTATION("none")), 201, "");
+    expect("PATCH", GATEWAYS "/b", GATEWAY("b", ANNOTATION("auto")), 403, "exceeded quota");
+    expect("GET", quotas, NULL, 200, "\"used\":{\"services.loadbalancers\":\"2\"}");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/floating");
@@ -280,6 +369,10 @@ int main(void)
     tcase_add_test(tcase, source_ranges_are_validated_and_fail_closed);
     tcase_add_test(tcase, annotations_request_an_address);
     tcase_add_test(tcase, services_of_one_namespace_share_an_address);
+    tcase_add_test(tcase, a_pool_name_causes_a_warning);
+    tcase_add_test(tcase, an_annotation_takes_no_address_that_is_in_use);
+    tcase_add_test(tcase, an_address_is_not_given_away_while_an_object_stores_it);
+    tcase_add_test(tcase, the_quota_counts_the_addresses_of_gateways);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

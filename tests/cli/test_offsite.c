@@ -713,6 +713,41 @@ START_TEST(a_run_waits_only_for_nodes_that_are_up)
 }
 END_TEST
 
+/* clang-format off */
+#define GATEWAYS "/apis/gateway.networking.k8s.io/v1/namespaces/a/gateways"
+#define GATEWAY(name, created, address) \
+    LINE("custom:Gateway.gateway.networking.k8s.io/a/" name, \
+         "\"created\":" #created ",\"object\":{\"apiVersion\":\"gateway.networking.k8s.io/v1\"," \
+         "\"kind\":\"Gateway\",\"metadata\":{\"namespace\":\"a\",\"annotations\":{" address "}}," \
+         "\"spec\":{},\"shoal\":{\"definition\":\"gateways\"}}")
+#define ADDRESS(value) "\"shoal.dev/floating-address\":\"" value "\""
+#define CREATES_GATEWAY(name, text) \
+    MISSING("GET " GATEWAYS "/" name), \
+    SENDS("POST " GATEWAYS "?fieldManager=shoal&fieldValidation=Warn", text, 201)
+
+static const struct fake_exchange with_gateways[] = {
+    OK(OPERATION "objects",
+       "{\"id\":\"01\"}\n" GATEWAY("own", 4, ADDRESS("192.0.2.1")) GATEWAY("private", 3, ADDRESS("auto"))
+       GATEWAY("shared", 2, "")
+       LINE("services/a/plain", "\"object\":{\"metadata\":{},\"spec\":{\"type\":\"LoadBalancer\"}}") DONE),
+    OK("GET /version", "{}"),
+    MISSING("GET /api/v1/namespaces/a/services/plain"),
+    SENDS("POST /api/v1/namespaces/a/services" CREATE, ADDRESS("none"), 201),
+    OK("GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/gateways", "{}"),
+    CREATES_GATEWAY("shared", ADDRESS("none")),
+    CREATES_GATEWAY("private", ADDRESS("none") "}},\"spec\":{\"addresses\":[{\"type\":\"IPAddress\"}]"),
+    CREATES_GATEWAY("own", ADDRESS("192.0.2.1")),
+};
+/* clang-format on */
+
+START_TEST(no_earlier_object_is_given_the_address_of_a_gateway)
+{
+    struct fake_run run = FAKE_RUN(with_gateways, "restore", "--backup", "latest", "-A");
+    ck_assert_msg(run.code == 0, "%s", run.err);
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/offsite");
@@ -723,6 +758,7 @@ int main(void)
     tcase_add_test(tcase, naming_a_stateful_set_does_not_start_it_empty);
     tcase_add_test(tcase, a_volume_is_never_overwritten);
     tcase_add_test(tcase, no_object_takes_the_host_or_the_address_of_another);
+    tcase_add_test(tcase, no_earlier_object_is_given_the_address_of_a_gateway);
     tcase_add_loop_test(tcase, a_secret_without_values_stops_a_restore_only_until_it_exists, 0, 2);
     tcase_add_loop_test(tcase, an_unbound_pvc_gets_the_data_of_a_later_backup, 0, 2);
     tcase_add_test(tcase, a_pvc_that_was_waiting_for_its_data_is_reported);

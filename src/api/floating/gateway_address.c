@@ -31,7 +31,8 @@ static bool draft_may_have(const struct gateway_draft *draft, uint32_t ip)
     const struct floating_address *used = services_floating_at(draft->services, ip);
     return ip != 0 && services_pools_permit(draft->services, draft->namespace_name, ip) &&
            (used != NULL ? strcmp(used->gateway, draft->key) == 0
-                         : !floating_is_reserved(draft->nodes, ip));
+                         : !floating_is_reserved(draft->nodes, ip) &&
+                               !services_floating_is_withheld(draft->services, ip));
 }
 
 /* Returns the address for a Gateway of Shoal that requests no particular one, or 0. */
@@ -87,10 +88,14 @@ bool floating_assign_gateway(struct api_request *request, const struct resource_
     if (strcmp(path->kind->key_type, gateway->key_type) != 0 ||
         !model_gateway_key(MODEL_GATEWAY, draft.namespace_name, draft.name, draft.key))
         return true;
-    arena_init(&arena, SIZE_MAX);
     draft.services = core_services(core);
-    draft.nodes = core_floating_nodes(core, &arena);
     draft.stored = services_gateway_report(draft.services, draft.key);
+    if (strcmp(model_service_floating_annotation(json), MODEL_FLOATING_ADDRESS_NONE) == 0) {
+        model_service_set_floating_ip(json, 0);
+        return true;
+    }
+    arena_init(&arena, SIZE_MAX);
+    draft.nodes = core_floating_nodes(core, &arena);
     const bool is_own = names_own_class(draft.services, json);
     const char *obstacle = choose_gateway_ip(&draft, is_own, &ip);
     arena_fini(&arena);
@@ -106,8 +111,6 @@ bool floating_assign_gateway(struct api_request *request, const struct resource_
     model_service_set_floating_ip(json, ip);
     /* Its class may come later. A Gateway that had an address must not then become public. */
     if (ip == 0 && !is_own && draft.given.is_wanted && field_at(json, "spec.addresses") == NULL)
-        (void)json_object_set_new(field_at(json, "metadata.annotations"),
-                                  MODEL_ANNOTATION_FLOATING_ADDRESS,
-                                  json_string(MODEL_FLOATING_ADDRESS_AUTO));
+        model_service_set_floating_annotation(json, MODEL_FLOATING_ADDRESS_AUTO);
     return true;
 }

@@ -69,6 +69,8 @@ static const char *find_obstacle(const struct assignment *assignment, uint32_t i
         return "is not in an AddressPool that this namespace may use";
     if (floating_is_reserved(assignment->nodes, ip))
         return "is the address of a node or a router, or the first or last of its subnet";
+    if (services_floating_is_withheld(assignment->services, ip))
+        return "is still stored by an object that may no longer use it";
     return find_other_user(assignment, ip);
 }
 
@@ -156,6 +158,22 @@ static uint32_t allocate(const struct assignment *assignment, const char *given)
     return ip != 0 ? ip : assignment->stored_ip;
 }
 
+static void warn_of_pool_name(struct api_request *request, const json_t *json)
+{
+    const json_t *annotations = field_at(json, "metadata.annotations");
+    if (json_object_get(annotations, "metallb.io/address-pool") != NULL ||
+        json_object_get(annotations, "metallb.universe.tf/address-pool") != NULL)
+        respond_warning(request, "MetalLB's annotation address-pool is ignored; set "
+                                 "spec.loadBalancerIP to an address of that pool");
+}
+
+/* Returns true if a Service that has no address asks not to get one with this write. */
+static bool declines_address(const json_t *json, const json_t *stored)
+{
+    return strcmp(model_service_floating_annotation(json), MODEL_FLOATING_ADDRESS_NONE) == 0 &&
+           model_service_floating_annotation(stored)[0] == '\0';
+}
+
 bool floating_assign(struct api_request *request, const char *namespace_name, json_t *json,
                      const json_t *stored)
 {
@@ -165,10 +183,11 @@ bool floating_assign(struct api_request *request, const char *namespace_name, js
     struct arena arena;
     uint32_t ip = 0;
     bool allowed = true;
-    if (!is_load_balancer(json)) {
+    if (!is_load_balancer(json) || declines_address(json, stored)) {
         model_service_set_floating_ip(json, 0);
         return true;
     }
+    warn_of_pool_name(request, json);
     struct model_service spec = {.memory = NULL};
     if (services_have_pools(core_services(core)) && !decode_draft(json, namespace_name, &spec)) {
         /* Validation rejects the document. In case it does not, no unchecked address may remain.

@@ -279,6 +279,8 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
     int result = reason != NULL ? 0 : restore_prepare(restore, object, &json, error);
     keep_for_claim(object, json, current);
     unbind_external(json, current);
+    if (current == NULL)
+        restore_decline_address(restore->objects, object, json);
     if (reason != NULL)
         print(restore, object, "omitted", reason);
     else if (result == 0)

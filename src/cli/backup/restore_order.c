@@ -5,6 +5,7 @@
 #include "base/integer.h"
 #include "model/admission/request.h"
 #include "model/decode/address_pool.h"
+#include "model/decode/gateway.h"
 #include "model/encoding/json_field.h"
 #include "restore_owners.h"
 
@@ -83,4 +84,27 @@ int restore_compare_objects(const void *left, const void *right)
     if (order == 0)
         order = compare_u64(a->created_wall_ms, b->created_wall_ms) * (precedes_owners(a) ? -1 : 1);
     return order != 0 ? order : (a > b) - (a < b);
+}
+
+static bool is_gateway(const struct backup_object *object)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_gateway_kind_of(model_key_format(&object->key, key)) == MODEL_GATEWAY;
+}
+
+/* No order does this for Gateways: they follow their definition, and their age decides on hosts. */
+void restore_decline_address(const struct backup_objects *objects,
+                             const struct backup_object *object, json_t *json)
+{
+    const struct model_gateway_address address = model_gateway_address(json);
+    const bool is_balancer = !model_kind_info(object->key.kind)->is_custom && lacks_address(json);
+    bool declines = json != NULL && is_gateway(object) && address.assigned_ip == 0;
+    /* Without its annotation, a private Gateway would become public. */
+    if (declines && address.is_wanted && json_array_size(field_at(json, "spec.addresses")) == 0)
+        (void)json_object_set_new(field_at(json, "spec"), "addresses",
+                                  json_pack("[{s:s}]", "type", "IPAddress"));
+    for (size_t i = 0; is_balancer && !declines && i < objects->count; i++)
+        declines = is_gateway(&objects->items[i]);
+    if (declines)
+        model_service_set_floating_annotation(json, MODEL_FLOATING_ADDRESS_NONE);
 }

@@ -19,5 +19,9 @@ enum restore_stage {
 enum restore_stage restore_stage_of(const struct backup_object *object);
 /* Compares two pointers to objects of one stage, for qsort. */
 int restore_compare_objects(const void *left, const void *right);
+/* Keeps a new object that had no floating address from getting one that a later object of the
+ * backup will ask for. `json` is the document to write, or NULL. */
+void restore_decline_address(const struct backup_objects *objects,
+                             const struct backup_object *object, json_t *json);
 
 #endif

@@ -111,17 +111,22 @@ const char *model_service_floating_annotation(const json_t *service)
                                      MODEL_ANNOTATION_FLOATING_ADDRESS));
 }
 
+void model_service_set_floating_annotation(json_t *service, const char *value)
+{
+    json_t *metadata = json_object_get(service, "metadata");
+    const json_t *given = json_object_get(metadata, "annotations");
+    if (given == NULL || json_is_null(given))
+        (void)json_object_set_new(metadata, "annotations", json_object());
+    (void)json_object_set_new(json_object_get(metadata, "annotations"),
+                              MODEL_ANNOTATION_FLOATING_ADDRESS, json_string(value));
+}
+
 void model_service_set_floating_ip(json_t *service, uint32_t ip)
 {
     char text[MODEL_IPV4_TEXT_BYTES];
-    json_t *metadata = json_object_get(service, "metadata");
-    const json_t *given = json_object_get(metadata, "annotations");
-    if (ip != 0 && (given == NULL || json_is_null(given)))
-        (void)json_object_set_new(metadata, "annotations", json_object());
-    json_t *annotations = json_object_get(metadata, "annotations");
     if (ip != 0)
-        (void)json_object_set_new(annotations, MODEL_ANNOTATION_FLOATING_ADDRESS,
-                                  json_string(model_ipv4_format(ip, text)));
+        model_service_set_floating_annotation(service, model_ipv4_format(ip, text));
     else
-        (void)json_object_del(annotations, MODEL_ANNOTATION_FLOATING_ADDRESS);
+        (void)json_object_del(field_at(service, "metadata.annotations"),
+                              MODEL_ANNOTATION_FLOATING_ADDRESS);
 }

@@ -14,6 +14,8 @@
 #define MODEL_ANNOTATION_FLOATING_ADDRESS "shoal.dev/floating-address"
 /* As a value of that annotation, requests an address for an existing Service. */
 #define MODEL_FLOATING_ADDRESS_AUTO "auto"
+/* As a value, keeps a write from allocating an address. The API does not store it. */
+#define MODEL_FLOATING_ADDRESS_NONE "none"
 
 /* Maximum addresses in all pools together. One node may have to hold them all. */
 #define MODEL_POOL_ADDRESSES_MAX 256
@@ -48,6 +50,7 @@ size_t model_address_pool_size(const struct model_address_pool *pool);
 
 /* Returns the value of MODEL_ANNOTATION_FLOATING_ADDRESS in a Service document, or "". */
 const char *model_service_floating_annotation(const json_t *service);
+void model_service_set_floating_annotation(json_t *service, const char *value);
 /* Sets the floating address of a Service document. 0 removes it. */
 void model_service_set_floating_ip(json_t *service, uint32_t ip);
 
