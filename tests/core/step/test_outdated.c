@@ -18,22 +18,20 @@
     "\"namespace\":\"default\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"           \
     "\"template\":{\"metadata\":{%s\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":"            \
     "[{\"image\":\"web\",\"name\":\"web\"}]}}}}"
-#define WEB_KEY "daemonsets.apps/default/web"
-#define APP_ARMOR                                                                                  \
-    "\"annotations\":{\"container.apparmor.security.beta.kubernetes.io/web\":\"runtime/"           \
-    "default\"},"
+#define WEB_KEY   "daemonsets.apps/default/web"
+#define TEMPLATED "\"annotations\":{\"shoal.dev/hostname-template\":\"a\"},"
 
 static struct cluster c;
 
 static void setup(void)
 {
-    cluster_init(&c, 4, 1000);
+    cluster_init(&c, OLD + 2, 1000);
     c.pods_run = true;
     c.peers[OLD].schema = CORE_SCHEMA - 1;
     for (size_t i = 0; i < OLD; i++)
         cluster_start(&c, i);
     (void)cluster_agree(&c, 10000);
-    cluster_run(&c, 8000); /* The voters are chosen. */
+    cluster_run(&c, 30000); /* All three become voters. */
 }
 
 static void teardown(void)
@@ -143,6 +141,24 @@ START_TEST(a_joiner_waits_for_its_upgrade_or_for_the_end_of_the_use)
 }
 END_TEST
 
+START_TEST(two_older_agents_do_not_readmit_each_other)
+{
+    isolate(0, true);
+    ck_assert_int_eq(put(0, CORE_APPLY, DRIVER, "{}"), ERROR_NONE);
+    restart(OLD, CORE_SCHEMA - 1);
+    restart(OLD + 1, CORE_SCHEMA - 1);
+    cluster_run(&c, 15000);
+    isolate(0, false);
+    cluster_run(&c, 30000);
+    for (size_t i = OLD; i <= OLD + 1; i++)
+        ck_assert(core_is_banned(c.peers[i].core, c.peers[i].node));
+    ck_assert_int_eq(put(1, CORE_DELETE, DRIVER, ""), ERROR_NONE);
+    (void)cluster_agree(&c, 30000);
+    for (size_t i = OLD; i <= OLD + 1; i++)
+        ck_assert(!core_is_banned(c.peers[i].core, c.peers[i].node));
+}
+END_TEST
+
 START_TEST(the_report_ends_when_the_agent_is_gone)
 {
     ck_assert_int_eq(put(0, CORE_APPLY, DRIVER, "{}"), ERROR_NONE);
@@ -235,7 +251,7 @@ START_TEST(a_controller_that_copies_such_a_setting_prevents_no_rollback)
 {
     buf_auto_t body = BUF_INIT;
     size_t revisions_count = 0;
-    buf_printf(&body, WEB, APP_ARMOR);
+    buf_printf(&body, WEB, TEMPLATED);
     put_as_old(WEB_KEY, buf_text(&body));
     cluster_run(&c, 5000);
     core_each_object(c.peers[0].core, "controllerrevisions.apps/", count_object, &revisions_count);
@@ -274,6 +290,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, an_older_agent_joins_while_no_feature_is_used);
     tcase_add_loop_test(tcase, a_joiner_waits_for_its_upgrade_or_for_the_end_of_the_use, 0, 2);
+    tcase_add_test(tcase, two_older_agents_do_not_readmit_each_other);
     tcase_add_test(tcase, the_report_ends_when_the_agent_is_gone);
     tcase_add_test(tcase, a_downgraded_member_counts_as_down);
     tcase_add_test(tcase, an_agent_that_joins_through_a_stale_seed_is_stopped);

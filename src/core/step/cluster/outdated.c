@@ -162,7 +162,7 @@ static bool delete_void_notice(struct core *core)
     char key[sizeof(CORE_BAN_PREFIX) + 16];
     struct store_request request = {.verb = STORE_DELETE, .key = key, .no_client = true};
     struct store_change change;
-    if (core->bans.void_notice == 0 || core->is_banned || core->bootstrap.pending)
+    if (core->bans.void_notice == 0 || core->bootstrap.pending)
         return false;
     (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, core->bans.void_notice);
     deletion_scope_set(core, NULL, &request);

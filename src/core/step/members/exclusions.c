@@ -50,6 +50,15 @@ bool ban_is_notice(const struct store_object *ban)
     return memcmp(ban->uid, notice_mark, sizeof(notice_mark)) == 0;
 }
 
+/* A peer that is no newer than the subject cannot tell whether the reason for a notice is gone. */
+static bool notice_is_void(const struct core *core, uint64_t node, const struct store_object *ban)
+{
+    struct member_view subject;
+    return !member_find(core->members, node, &subject) ||
+           load_be(ban->uid + 7, 5) != subject.record->generation ||
+           subject.record->schema < core->config.self.schema;
+}
+
 static bool collect(void *context, const struct store_object *object)
 {
     struct core *core = context;
@@ -57,11 +66,10 @@ static bool collect(void *context, const struct store_object *object)
     uint64_t node = core_ban_node(object->key);
     if (node == 0)
         return true;
-    if (ban_is_notice(object) &&
-        (node != core->node || load_be(object->uid + 7, 5) != core->config.self.generation)) {
+    if (ban_is_notice(object) && notice_is_void(core, node, object))
         bans->void_notice = node;
+    if (ban_is_notice(object) && (node != core->node || bans->void_notice == node))
         return true;
-    }
     if (bans->count == BANS_MAX) {
         bans->overflowed = true;
         return false;
