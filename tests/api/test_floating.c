@@ -274,6 +274,30 @@ START_TEST(a_pool_name_causes_a_warning)
 }
 END_TEST
 
+/* ---- Ingresses */
+
+#define NETWORKING "/apis/networking.k8s.io/v1"
+#define INGRESS(class)                                                                             \
+    "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"ingressClassName\":\"" class                       \
+        "\",\"rules\":[{"                                                                          \
+        "\"host\":\"a.io\",\"http\":{\"paths\":[{\"path\":\"/"                                     \
+        "\",\"pathType\":\"Prefix\",\"backend\":{"                                                 \
+        "\"service\":{\"name\":\"a\",\"port\":{\"number\":80}}}}]}}]}}"
+
+START_TEST(the_deletion_of_a_class_moves_no_host)
+{
+    expect("POST", NETWORKING "/ingressclasses",
+           "{\"metadata\":{\"name\":\"other\"},\"spec\":{\"controller\":\"example.com/a\"}}", 201,
+           "");
+    expect("POST", NETWORKING "/namespaces/default/ingresses", INGRESS("other"), 201, "");
+    expect("POST", NETWORKING "/namespaces/kube-public/ingresses", INGRESS("shoal"), 201, "");
+    expect("DELETE", NETWORKING "/ingressclasses/other", NULL, 403, "the Ingress default/a, but");
+    expect("DELETE", NETWORKING "/ingressclasses", NULL, 403, "the Ingress default/a, but");
+    expect("DELETE", NETWORKING "/namespaces/default/ingresses/a", NULL, 200, "");
+    expect("DELETE", NETWORKING "/ingressclasses/other", NULL, 200, "");
+}
+END_TEST
+
 /* ---- Gateways */
 
 #define GATEWAY_API "/apis/gateway.networking.k8s.io/v1"
@@ -369,6 +393,7 @@ int main(void)
     tcase_add_test(tcase, source_ranges_are_validated_and_fail_closed);
     tcase_add_test(tcase, annotations_request_an_address);
     tcase_add_test(tcase, services_of_one_namespace_share_an_address);
+    tcase_add_test(tcase, the_deletion_of_a_class_moves_no_host);
     tcase_add_test(tcase, a_pool_name_causes_a_warning);
     tcase_add_test(tcase, an_annotation_takes_no_address_that_is_in_use);
     tcase_add_test(tcase, an_address_is_not_given_away_while_an_object_stores_it);

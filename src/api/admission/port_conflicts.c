@@ -45,6 +45,12 @@ static void check_ingress(struct write_check *check)
     model_ingress_fini(&ingress);
 }
 
+static void check_ingress_class(struct write_check *check)
+{
+    if (check->body.size_bytes == 0 || model_ingress_class_served(check->body))
+        (void)services_may_serve_class(core_services(check->core), check->name, &check->reason);
+}
+
 static void check_gateway_object(struct write_check *check)
 {
     (void)core_services(check->core);
@@ -167,8 +173,25 @@ static void check_host_ports(struct write_check *check)
 
 static void (*const checks[MODEL_KINDS_COUNT])(struct write_check *check) = {
     [MODEL_KIND_INGRESS] = check_ingress,
+    [MODEL_KIND_INGRESSCLASS] = check_ingress_class,
     [MODEL_KIND_SERVICE] = check_service,
 };
+static void (*const deletion_checks[MODEL_KINDS_COUNT])(struct write_check *check) = {
+    [MODEL_KIND_INGRESSCLASS] = check_ingress_class,
+};
+
+bool exposure_allows_deletion(struct api_request *request, const struct resource_path *path)
+{
+    struct write_check check = {.core = request->api->host.core, .name = path->name};
+    if (deletion_checks[path->kind->kind] != NULL)
+        deletion_checks[path->kind->kind](&check);
+    const bool allowed = check.reason.size_bytes == 0;
+    if (!allowed)
+        respond_failure(request, 403, "Forbidden", NULL, "the deletion is forbidden: %s",
+                        buf_text(&check.reason));
+    buf_fini(&check.reason);
+    return allowed;
+}
 
 bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object)

@@ -8,6 +8,8 @@
  * host ports. Sends an error response and returns false on denial. */
 bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object);
+/* The same for a deletion, which can make Shoal serve other objects. */
+bool exposure_allows_deletion(struct api_request *request, const struct resource_path *path);
 /* Returns true, and appends why, if the pods of `after` have a host port that tenants may not use,
  * and that those of `before` lack. */
 bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after,

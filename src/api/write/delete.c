@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "admission/admit.h"
+#include "admission/port_conflicts.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
 #include "request/failures.h"
@@ -120,7 +121,8 @@ static bool check_deletion(struct write *write)
     else if (!core_raw_object(write->api->host.core, write->key, &stored) &&
              is_regenerated(write->api, path))
         implicit_respond_deleted(request, path);
-    else if (status_is_unchanged_since(request, path, write->preconditions.hlc))
+    else if (exposure_allows_deletion(request, path) &&
+             status_is_unchanged_since(request, path, write->preconditions.hlc))
         return write_continue(write, write_submit_stages);
     return false;
 }

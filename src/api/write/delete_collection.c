@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "admission/admit.h"
+#include "admission/port_conflicts.h"
 #include "backends/backend.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -280,7 +281,7 @@ void delete_collection(struct api_request *request, const struct resource_path *
     }
     if (!write_begin(request, path->kind, &core_request) ||
         !delete_options_parse(request, path->kind, &options) ||
-        !view_parse(request, path->kind, &view))
+        !exposure_allows_deletion(request, path) || !view_parse(request, path->kind, &view))
         return;
     struct collection *collection = request_suspend(
         request, sizeof(*collection),

@@ -344,7 +344,8 @@ bool ingress_table_claim_loses(const struct ingress_table *table, const char *ho
                                wall_ms_t since_wall_ms)
 {
     const struct host_owner *owner = find_owner(table, host);
-    return owner != NULL && !owner->host.is_fallback && owner->since_wall_ms < since_wall_ms;
+    return owner != NULL && !owner->host.is_fallback && !owner->is_guest &&
+           owner->since_wall_ms < since_wall_ms;
 }
 
 bool ingress_table_has_room(const struct ingress_table *table, const struct ingress_record *stored,
@@ -386,4 +387,29 @@ bool services_ingress_allows(const struct services *services, const char *key,
         return false;
     return ingress_table_has_room(table, stored, ingress->namespace_name,
                                   ingress_usage_of(ingress, size_bytes), reason);
+}
+
+bool services_may_serve_class(const struct services *services, const char *class_name,
+                              struct buf *reason)
+{
+    const struct ingress_table *table = &services->ingresses;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *record = table->records[i];
+        if (!record->is_valid || record->is_served ||
+            (class_name != NULL && strcmp(record->class_name, class_name) != 0))
+            continue;
+        for (size_t j = 0; j < record->hosts_count; j++) {
+            const char *host = record->hosts[j].name;
+            const struct host_owner *owner = ingress_table_receiver(table, host);
+            if (record->hosts[j].is_fallback || !is_foreign(owner, record->namespace_name) ||
+                ingress_table_claim_loses(table, host, record->created_wall_ms))
+                continue;
+            buf_printf(reason, "Shoal would then serve the Ingress %s, but ",
+                       strchr(record->key, '/') + 1);
+            put_foreign(host, owner, reason);
+            buf_append_text(reason, "; change or delete that Ingress first");
+            return false;
+        }
+    }
+    return true;
 }

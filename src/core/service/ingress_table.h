@@ -77,7 +77,7 @@ void ingress_table_add_claim(struct ingress_table *table, struct host_owner clai
 /* Adds the claims of the Ingresses, and decides host ownership and admission. Call it once after
  * each refresh. O(hosts log hosts). */
 void ingress_table_settle(struct ingress_table *table);
-/* Returns true if an older claim than one of this age exists for the very same host. */
+/* Returns true if a claim of this age, which is not a guest's, loses the very same host. */
 bool ingress_table_claim_loses(const struct ingress_table *table, const char *host,
                                wall_ms_t since_wall_ms);
 /* Returns the owner of `host` or else of its wildcard, or NULL. Ignores a default backend. */

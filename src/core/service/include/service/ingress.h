@@ -56,5 +56,10 @@ uint64_t services_each_changed_ingress(const struct services *services, uint64_t
 bool services_ingress_allows(const struct services *services, const char *key,
                              const struct model_ingress *ingress, size_t size_bytes,
                              struct buf *reason);
+/* Shoal starts to serve the Ingresses of another controller when their IngressClass is deleted or
+ * names Shoal. Returns false and appends the reason if one would take another namespace's host.
+ * A NULL `class_name` stands for all classes. */
+bool services_may_serve_class(const struct services *services, const char *class_name,
+                              struct buf *reason);
 
 #endif
