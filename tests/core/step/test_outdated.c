@@ -218,6 +218,27 @@ START_TEST(a_node_without_a_majority_stops_nobody)
 }
 END_TEST
 
+/* Its object then reaches a newer node, which until that moment has seen all voters alive. */
+START_TEST(outdated_voters_make_no_majority)
+{
+    cluster_start(&c, OLD + 1);
+    (void)cluster_agree(&c, 10000);
+    isolate(0, true);
+    ck_assert_int_eq(put(0, CORE_APPLY, DRIVER, "{}"), ERROR_NONE);
+    for (size_t i = 1; i < OLD; i++) {
+        restart(i, CORE_SCHEMA - 1);
+        cluster_run(&c, 10000);
+    }
+    isolate(0, false);
+    cluster_run(&c, 30000);
+    ck_assert(cluster_has(&c, OLD + 1, DRIVER));
+    for (size_t i = 1; i < OLD; i++)
+        ck_assert(!core_is_banned(c.peers[i].core, c.peers[i].node));
+    ck_assert_int_eq(put(0, CORE_DELETE, DRIVER, ""), ERROR_NONE);
+    (void)cluster_agree(&c, 30000);
+}
+END_TEST
+
 START_TEST(removing_the_setting_ends_the_use)
 {
     ck_assert_int_eq(put(0, CORE_APPLY, PAGE, WITH_AUTH("a")), ERROR_NONE);
@@ -295,6 +316,7 @@ int main(void)
     tcase_add_test(tcase, a_downgraded_member_counts_as_down);
     tcase_add_test(tcase, an_agent_that_joins_through_a_stale_seed_is_stopped);
     tcase_add_test(tcase, a_node_without_a_majority_stops_nobody);
+    tcase_add_test(tcase, outdated_voters_make_no_majority);
     tcase_add_test(tcase, removing_the_setting_ends_the_use);
     tcase_add_test(tcase, a_setting_that_predates_its_feature_stays_writable);
     tcase_add_test(tcase, a_controller_that_copies_such_a_setting_prevents_no_rollback);

@@ -113,6 +113,23 @@ static bool read_own_record(struct core *core, const struct event *event,
     return ret_message->type == WIRE_MESSAGE_MEMBER && ret_message->as.member.node == event->node;
 }
 
+/* A node that was away may hold an object that the others deleted, or never got, before they rolled
+ * back. It must not stop their pods, and neither must a node to which it gives that object. For
+ * that node the outdated voters are still alive, so they are left out. */
+static bool may_send_notices(struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    size_t count = 0;
+    for (size_t i = 0; i < roster->voters_count; i++) {
+        struct member_view view;
+        count += member_is_live(core->members, roster->voters[i]) &&
+                 member_find(core->members, roster->voters[i], &view) &&
+                 view.record->schema >= store_required_schema(core->store) &&
+                 find_outdated(&core->outdated, view.node) == NULL;
+    }
+    return core->synced && strong_has_majority(core) && count * 2 > roster->voters_count;
+}
+
 bool outdated_rejects(struct core *core, const struct event *event)
 {
     const uint16_t required = store_required_schema(core->store);
@@ -137,9 +154,7 @@ bool outdated_rejects(struct core *core, const struct event *event)
         return true;
     agent->notice_boot_ms = core->now.boot_ms + NOTICE_MS;
     report(core);
-    /* A node that was away may hold an object that the others deleted before they rolled back. It
-     * must not stop their pods. */
-    if (core->synced && strong_has_majority(core))
+    if (may_send_notices(core))
         send_notice(core, agent);
     return true;
 }
