@@ -7,7 +7,7 @@
 
 #include "shoal/core.h"
 
-/* Reservations of volumes, and default StorageClasses (docs/adr/0193). */
+/* Reservations of volumes, default StorageClasses and shared directories (docs/adr/0193). */
 #define CORE_FEATURE_STORAGE_CLASSES 13
 /* Groups of PVCs, and their selected nodes (docs/adr/0223). */
 #define CORE_FEATURE_VOLUME_GROUPS 13

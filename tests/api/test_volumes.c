@@ -850,6 +850,7 @@ START_TEST(a_shared_directory_that_is_bound_to_one_node_is_reported)
     again("POST", "/api/v1/namespaces/default/pods", POD, 201);
     pass(5);
     ck_assert(look()->anywhere && !has_problem("VolumeNotShared"));
+    ck_assert_uint_eq(core_required_schema(rig.core), CORE_SCHEMA);
     known.anywhere = false;
     known.revision++;
     write_known();

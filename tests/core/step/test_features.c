@@ -9,6 +9,7 @@
 #define POD(spec)       "pods/default/a", "{'apiVersion':'v1','kind':'Pod','spec':{" spec "}}"
 #define ANNOTATED(name) "{'metadata':{'annotations':{'" name "':'x'}}}"
 #define JOB(spec)       "jobs.batch/default/a", "{'spec':{" spec "}}"
+#define BINDING(spec)   "volumebindings.shoal.dev/default/a", "{'spec':{" spec "}}"
 #define STORAGE(plural) plural ".storage.k8s.io//a"
 #define GATEWAYS        ".gateway.networking.k8s.io/"
 #define HUGE            "{'hugepages-2Mi':'2Mi'}"
@@ -25,6 +26,7 @@ static const struct sample {
     {"csistoragecapacities.storage.k8s.io/default/a", "{}"},
     {STORAGE("volumeattachments"), "{}"},
     {STORAGE("volumeattributesclasses"), "{}"},
+    {BINDING("'anywhere':true,'directory':true")},
     {"pods/default/a", ANNOTATED("shoal.dev/copy-files")},
     {"pods/default/a", ANNOTATED("shoal.dev/expand-templates")},
     {"pods/default/a", ANNOTATED("shoal.dev/hostname-template")},
@@ -33,6 +35,8 @@ static const struct sample {
     {POD("'resources':{'limits':{'cpu':'1'}}")},
     {"cronjobs.batch/default/a",
      "{'spec':{'jobTemplate':{'spec':{'template':{'spec':{'resources':{}}}}}}}"},
+    {"controllerrevisions.apps/default/a",
+     "{'data':{'spec':{'template':{'spec':{'resources':{}}}}}}"},
     {"horizontalpodautoscalers.autoscaling/default/a",
      "{'spec':{'metrics':[{'containerResource':{}}]}}"},
     {POD("'securityContext':{'supplementalGroupsPolicy':'Strict'}")},
@@ -62,6 +66,7 @@ static const struct sample lookalikes[] = {
     {JOB("'managedBy':'kubernetes.io/job-controller'")},
     {"persistentvolumes//a", "{'spec':{'csi':{'driver':'disk.shoal.dev'}}}"},
     {"persistentvolumes//a", "{'spec':{'nfs':{'path':'/'}}}"},
+    {BINDING("'anywhere':true")},
     {STORAGE("storageclasses"), "{'provisioner':'kubernetes.io/no-provisioner'}"},
     {"configmaps/default/a", "{'data':{'hugepages-2Mi':'1','shoal.dev/copy-files':''}}"},
     {"services/default/a", ANNOTATED("shoal.dev/floating-address")},
@@ -153,8 +158,12 @@ START_TEST(a_sample_is_rejected_beside_an_older_agent)
     cluster_start(&c, 1);
     (void)cluster_agree(&c, 5000);
     const struct response *response = write_sample(&samples[_i]);
-    ck_assert_int_eq(response->code, ERROR_UNSUPPORTED);
-    ck_assert_ptr_nonnull(strstr(response->text, feature->name));
+    /* What only controllers write is not rejected, because they check the members themselves. */
+    if (feature->kind == NULL || feature->kind->writable) {
+        ck_assert_int_eq(response->code, ERROR_UNSUPPORTED);
+        ck_assert_ptr_nonnull(strstr(response->text, feature->name));
+    }
+    ck_assert_uint_eq(core_required_schema(c.peers[0].core), 0);
     cluster_fini(&c);
 }
 END_TEST

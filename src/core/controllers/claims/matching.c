@@ -242,16 +242,17 @@ bool pv_is_on_node(const struct store_object *object, const struct wire_member *
     return is_at;
 }
 
-bool pv_is_shared(const struct control_view *view, const struct store_object *pv,
-                  const struct store_object *pvc)
+void pv_set_sharing(const struct control_view *view, const struct store_object *pv,
+                    const struct store_object *pvc, struct model_binding *binding)
 {
     struct model_pv decoded;
-    /* Version 0.2.0 checks the node affinity of only one of a pod's shared volumes, so it could
-     * mount a directory on a node that has other files there. */
-    bool is_shared =
-        model_pv_decode(pv->body, &decoded) &&
-        model_pv_is_shared(&decoded, model_claim_modes(pvc->body)) &&
-        (decoded.is_remote || decoded.is_external || view->all_know_classes(view->context));
+    if (model_pv_decode(pv->body, &decoded) &&
+        model_pv_is_shared(&decoded, model_claim_modes(pvc->body))) {
+        const bool is_directory = !decoded.is_remote && !decoded.is_external;
+        /* Version 0.2.0 checks the node affinity of only one of a pod's shared volumes, so it could
+         * mount a directory on a node that has other files there. */
+        binding->anywhere = !is_directory || view->all_know_classes(view->context);
+        binding->is_directory = is_directory && binding->anywhere;
+    }
     model_pv_fini(&decoded);
-    return is_shared;
 }

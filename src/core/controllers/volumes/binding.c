@@ -323,7 +323,8 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
     binding.is_external = driver_of(pv, driver);
     memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
-    binding.anywhere = pv != NULL && pv_is_shared(ctx->view, pv, pvc);
+    if (pv != NULL)
+        pv_set_sharing(ctx->view, pv, pvc, &binding);
     if (pv != NULL && model_key_parse(pv->key, &key))
         memcpy(binding.volume, key.name, sizeof(binding.volume));
     else

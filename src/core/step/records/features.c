@@ -37,7 +37,8 @@ static struct bytes descend(struct bytes value, const char *const *keys)
 
 static bool has_pod_resources(struct bytes body)
 {
-    static const char *const path[] = {"spec", "jobTemplate", "spec", "template", "spec", NULL};
+    static const char *const path[] = {"data",     "spec", "jobTemplate", "spec",
+                                       "template", "spec", NULL};
     return slice_from_member(descend(body, path), "resources").size_bytes > 0;
 }
 
@@ -92,6 +93,9 @@ static const struct feature features[] = {
     {FEATURE(CORE_FEATURE_CSI), "CSI drivers", .kind = &model_kind_csistoragecapacity},
     {FEATURE(CORE_FEATURE_CSI), "CSI drivers", .kind = &model_kind_volumeattachment},
     {FEATURE(CORE_FEATURE_CSI), "CSI drivers", .kind = &model_kind_volumeattributesclass},
+    /* Reservations and default classes need no row, because an older agent just binds later. */
+    {FEATURE(CORE_FEATURE_STORAGE_CLASSES), "shared directories", &model_kind_volumebinding,
+     .text = MEMBER("directory") "true"},
     {FEATURE(CORE_FEATURE_COPIED_FILES), "copied files",
      .text = MEMBER(MODEL_ANNOTATION_COPY_FILES)},
     {FEATURE(CORE_FEATURE_DOCKER_DEFAULTS), "Swarm's templates",
@@ -135,7 +139,6 @@ static const struct feature features[] = {
      .prefix = GATEWAY_API_PREFIX("Gateway"), .text = MEMBER(MODEL_ANNOTATION_FLOATING_ADDRESS)},
 
     /* These begin without a user's choice, so they must not prevent a rollback. */
-    {FEATURE(CORE_FEATURE_STORAGE_CLASSES)},
     {FEATURE(CORE_FEATURE_VOLUME_GROUPS)},
     {FEATURE(CORE_FEATURE_LEASE_EXTENSIONS)},
     {FEATURE(CORE_FEATURE_WAKING_CONNECTIONS)},
