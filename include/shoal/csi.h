@@ -17,5 +17,8 @@
 json_t *core_csi_volume(const struct core *core, const char *claim_key, struct error *error);
 /* Returns false if only a CSI driver may copy the PVC `source_key` for the PVC `claim_key`. */
 bool core_may_clone_locally(const struct core *core, const char *claim_key, const char *source_key);
+/* Returns true if an unfinished pod on any node has the PVC `claim_key`. O(pods of its namespace).
+ */
+bool core_pvc_is_in_use(const struct core *core, const char *claim_key);
 
 #endif

@@ -273,6 +273,7 @@ START_TEST(a_removal_names_the_volumes_that_it_releases)
     again("POST", "/api/v1/persistentvolumes",
           DISK("\"annotations\":{\"shoal.dev/pinned-to\":\"0000000000000022/n2\"},"), 201);
     again("PUT", "/api/v1/persistentvolumes/disk", DISK(""), 200);
+    ck_assert_ptr_nonnull(strstr(response.head, "pinned-to is left as it is"));
     if (_i == 0)
         lose_n2();
     again("DELETE", node, NULL, 409);
@@ -281,6 +282,56 @@ START_TEST(a_removal_names_the_volumes_that_it_releases)
     again("DELETE", buf_text(&confirmed), NULL, 200);
     ck_assert(core_object(rig.core, CORE_REMOVAL_PREFIX "0000000000000022",
                           &(struct core_object){.key = NULL}));
+}
+END_TEST
+
+#define VOLUMES "/api/v1/persistentvolumes"
+#define EXPORT(name, modes)                                                                        \
+    "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"accessModes\":[" modes                      \
+    "],\"capacity\":{\"storage\":\"1Gi\"},\"csi\":{\"driver\":\"a.example\",\"volumeHandle\":"     \
+    "\"a\"}}}"
+#define ONCE "\"ReadWriteOnce\""
+#define MANY ONCE ",\"ReadWriteMany\""
+
+static bool warns_of_handle(void)
+{
+    return strstr(response.head, "has the same volumeHandle") != NULL;
+}
+
+START_TEST(storage_is_not_confined_to_one_node_while_pods_share_it)
+{
+    again("POST", "/apis/storage.k8s.io/v1/csinodes",
+          "{\"metadata\":{\"name\":\"n1\"},\"spec\":{\"drivers\":[{\"name\":\"a.example\","
+          "\"nodeID\":\"a\"}]}}",
+          201);
+    again("POST", VOLUMES, EXPORT("a", MANY), 201);
+    again("POST", CLAIMS,
+          "{\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[" ONCE
+          "],\"storageClassName\":\"\",\"volumeName\":\"a\",\"resources\":{\"requests\":{"
+          "\"storage\":\"1Gi\"}}}}",
+          201);
+    pass(3);
+    again("POST", VOLUMES "?dryRun=All", EXPORT("b", ONCE), 201);
+    ck_assert(warns_of_handle());
+    again("POST", "/api/v1/namespaces/default/pods", POD, 201);
+    pass(3);
+    again("POST", VOLUMES, EXPORT("b", ONCE), 403);
+    ck_assert_ptr_nonnull(strstr(response.text, "through persistentvolume a; add ReadWriteMany"));
+    again("POST", VOLUMES, EXPORT("b", MANY), 201);
+    ck_assert(!warns_of_handle());
+    again("PUT", VOLUMES "/b", EXPORT("b", ONCE), 403);
+    again("PUT", VOLUMES "/a", EXPORT("a", ONCE), 403);
+}
+END_TEST
+
+START_TEST(a_volume_warns_if_another_with_its_handle_confines_it)
+{
+    again("POST", VOLUMES, EXPORT("a", ONCE), 201);
+    ck_assert(!warns_of_handle());
+    again("POST", VOLUMES, EXPORT("b", MANY), 201);
+    ck_assert(warns_of_handle());
+    again("PUT", VOLUMES "/a", EXPORT("a", MANY), 200);
+    ck_assert(!warns_of_handle());
 }
 END_TEST
 
@@ -870,6 +921,8 @@ int main(void)
     tcase_add_test(tcase, a_node_with_the_only_copy_is_removed_only_on_request);
     tcase_add_test(tcase, a_retained_volume_also_blocks_a_removal);
     tcase_add_loop_test(tcase, a_removal_names_the_volumes_that_it_releases, 0, 2);
+    tcase_add_test(tcase, storage_is_not_confined_to_one_node_while_pods_share_it);
+    tcase_add_test(tcase, a_volume_warns_if_another_with_its_handle_confines_it);
     tcase_add_loop_test(tcase, an_interrupted_move_is_canceled, 0, 2);
     tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);

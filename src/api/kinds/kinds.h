@@ -129,6 +129,8 @@ bool pvc_admit(struct api_request *request, const struct model_object *object);
 json_t *pvc_status(struct api *api, const struct core_object *object);
 void volume_enrich(struct api *api, const struct core_object *object, json_t *json);
 bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+/* Finds the PVC that has the name and the UID in the claimRef of a PersistentVolume. */
+bool volume_find_pvc(const struct core *core, const json_t *volume, struct core_object *ret_pvc);
 json_t *volume_status(struct api *api, const struct core_object *object);
 
 /* ---- endpoints_kinds.c: hooks for `struct api_kind` */

@@ -1,4 +1,6 @@
-/* Warns of ephemeral volumes that name the class of a CSI driver. */
+/* Checks objects that use a CSI driver in a way that Shoal treats differently from Kubernetes. */
+#include <string.h>
+
 #include "base/json_foreach.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -6,6 +8,7 @@
 #include "model/encoding/json_search.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume_attachment.h"
+#include "shoal/csi.h"
 #include "shoal/storage_classes.h"
 #include "strategies.h"
 
@@ -30,4 +33,76 @@ void ephemeral_volumes_warn(struct api_request *request, const struct model_kind
             respond_warning(request, "an ephemeral volume is a directory on the node's disk, also "
                                      "if its class belongs to a CSI driver");
     }
+}
+
+/* ---- PersistentVolumes with one handle, which all follow the strictest access mode */
+
+struct handle_search {
+    const struct core *core;
+    const char *name; /* Of the volume that is written. */
+    struct bytes source;
+    /* Names of stored volumes, or NULL. Only `used` can be the one that is written. */
+    const char *other, *exclusive, *used;
+};
+
+static bool has_pods(const struct core *core, const json_t *volume)
+{
+    struct core_object pvc;
+    return volume_find_pvc(core, volume, &pvc) && core_pvc_is_in_use(core, pvc.key);
+}
+
+static bool note_handle(void *context, const struct core_object *pv)
+{
+    struct handle_search *search = context;
+    const char *name = strrchr(pv->key, '/') + 1;
+    if (!model_volume_sources_match(model_volume_source(pv->body), search->source))
+        return true;
+    json_auto_t *volume = model_body_parse(pv->body);
+    if (strcmp(name, search->name) != 0)
+        search->other = name;
+    if (model_volume_is_exclusive(volume))
+        search->exclusive = strcmp(name, search->name) != 0 ? name : search->exclusive;
+    else if (search->used == NULL && has_pods(search->core, volume))
+        search->used = name;
+    return search->exclusive == NULL;
+}
+
+bool volume_admit(struct api_request *request, const struct model_object *object)
+{
+    const struct core *core = request->api->host.core;
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    struct handle_search search = {core, object->key.name, .source = model_volume_source(body)};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object current;
+    json_auto_t *volume = model_body_parse(body);
+    json_auto_t *stored =
+        lookup_object(core, &model_kind_persistentvolume, "", search.name, &current)
+            ? model_body_parse(current.body)
+            : NULL;
+    const bool is_exclusive = model_volume_is_exclusive(volume);
+    if (!model_volume_is_external(volume) ||
+        (stored != NULL && model_volume_is_exclusive(stored) == is_exclusive))
+        return true;
+    core_each_object(core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
+                     note_handle, &search);
+    if (is_exclusive && search.exclusive == NULL && search.used != NULL) {
+        respond_failure(
+            request, 403, "Forbidden", NULL,
+            "persistentvolumes \"%s\" is forbidden: its access modes would confine its "
+            "volumeHandle to one node, and stop the pods that share it through persistentvolume "
+            "%s; add ReadWriteMany or ReadOnlyMany to spec.accessModes, or stop those pods first",
+            search.name, search.used);
+        return false;
+    }
+    const char *alias = is_exclusive ? search.other : search.exclusive;
+    buf_auto_t text = BUF_INIT;
+    if (alias == NULL)
+        return true;
+    buf_printf(
+        &text,
+        "persistentvolume %s has the same volumeHandle, and only one node at a time can use the "
+        "two; if nodes can share the storage, add ReadWriteMany to the access modes of both",
+        alias);
+    respond_warning(request, buf_text(&text));
+    return true;
 }

@@ -40,7 +40,7 @@ static const struct strategy strategies[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_SECRET] = {.grant = secret_grant},
     [MODEL_KIND_SERVICE] = {.choose = service_choose},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.choose = pvc_choose, .admit = pvc_admit},
-    [MODEL_KIND_PERSISTENTVOLUME] = {.choose = volume_choose},
+    [MODEL_KIND_PERSISTENTVOLUME] = {.choose = volume_choose, .admit = volume_admit},
     [MODEL_KIND_ENDPOINTS] = {.choose = endpoints_choose},
     [MODEL_KIND_ENDPOINTSLICE] = {.choose = endpointslices_choose},
 };

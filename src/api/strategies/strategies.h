@@ -61,6 +61,10 @@ bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 
 /* ---- storage.c */
+/* Rejects a PersistentVolume that would confine storage to one node while pods share it, and warns
+ * if the limit spans several PersistentVolumes. O(PersistentVolumes) if it is new or changes modes.
+ */
+bool volume_admit(struct api_request *request, const struct model_object *object);
 /* Warns if a generic ephemeral volume in the pod template names the class of a CSI driver. */
 void ephemeral_volumes_warn(struct api_request *request, const struct model_kind_info *kind,
                             struct bytes body);

@@ -356,30 +356,42 @@ void volume_enrich(struct api *api, const struct core_object *object, json_t *js
         show_class(json);
 }
 
+bool volume_find_pvc(const struct core *core, const json_t *volume, struct core_object *ret_pvc)
+{
+    uint8_t uid[16];
+    return lookup_object(core, &model_kind_persistentvolumeclaim,
+                         field_text(volume, "spec.claimRef.namespace"),
+                         field_text(volume, "spec.claimRef.name"), ret_pvc) &&
+           model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
+           memcmp(ret_pvc->uid, uid, sizeof(uid)) == 0;
+}
+
 static bool has_pvc(struct api *api, const json_t *volume)
 {
     struct core_object pvc;
-    uint8_t uid[16];
-    return lookup_object(api->host.core, &model_kind_persistentvolumeclaim,
-                         field_text(volume, "spec.claimRef.namespace"),
-                         field_text(volume, "spec.claimRef.name"), &pvc) &&
-           model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
-           memcmp(pvc.uid, uid, sizeof(uid)) == 0;
+    return volume_find_pvc(api->host.core, volume, &pvc);
+}
+
+/* Only the agents change a pin. A manifest that is applied again must not drop it, or bring back an
+ * old one. */
+static void keep_pin(struct api_request *request, json_t *json, const json_t *stored)
+{
+    json_t *annotations = field_at(json, "metadata.annotations");
+    const json_t *given = json_object_get(annotations, MODEL_ANNOTATION_PINNED_NODE);
+    json_t *pin =
+        json_object_get(field_at(stored, "metadata.annotations"), MODEL_ANNOTATION_PINNED_NODE);
+    if (stored == NULL || given == pin || json_equal(given, pin))
+        return;
+    respond_warning(request, "the annotation " MODEL_ANNOTATION_PINNED_NODE
+                             " is left as it is: a pin ends when its node unmounts the volume, or "
+                             "with `shoal node remove`");
+    if (pin != NULL)
+        model_annotate(json, MODEL_ANNOTATION_PINNED_NODE, json_incref(pin));
+    else
+        (void)json_object_del(annotations, MODEL_ANNOTATION_PINNED_NODE);
 }
 
 /* Removes the values that `volume_enrich` added, if the client only sent them back. */
-/* Only the agents change a pin. A manifest that is applied again must not drop it, or bring back an
- * old one. */
-static void keep_pin(json_t *json, const json_t *stored)
-{
-    json_t *pin =
-        json_object_get(field_at(stored, "metadata.annotations"), MODEL_ANNOTATION_PINNED_NODE);
-    if (pin != NULL)
-        model_annotate(json, MODEL_ANNOTATION_PINNED_NODE, json_incref(pin));
-    else if (stored != NULL)
-        (void)json_object_del(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_PINNED_NODE);
-}
-
 bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     json_auto_t *stored = path->name != NULL ? read_volume(request->api, path->name) : NULL;
@@ -391,7 +403,7 @@ bool volume_choose(struct api_request *request, const struct resource_path *path
         restore_stored(json, stored, "claimRef");
     if (!is_user_defined(json))
         hide_class(json, stored);
-    keep_pin(json, stored);
+    keep_pin(request, json, stored);
     return true;
 }
 

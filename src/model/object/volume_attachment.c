@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
@@ -42,6 +43,17 @@ uint64_t model_volume_pinned_node(struct bytes volume,
         model_node_id_parse(text, 16, &node) == 16 && text[16] == '/';
     (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s", is_valid ? text + 17 : "");
     return is_valid ? node : 0;
+}
+
+struct bytes model_volume_source(struct bytes volume)
+{
+    return slice_member(slice_from_member(volume, "spec"), "csi");
+}
+
+bool model_volume_sources_match(struct bytes a, struct bytes b)
+{
+    return bytes_equal(slice_member(a, "volumeHandle"), slice_member(b, "volumeHandle")) &&
+           bytes_equal(slice_member(a, "driver"), slice_member(b, "driver"));
 }
 
 static void hash_volume(const json_t *volume, const char *suffix,

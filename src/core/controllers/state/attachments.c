@@ -2,12 +2,10 @@
 
 #include <stdio.h>
 
-#include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 
 /* The cost of reading the handles of a few hundred PersistentVolumes; see RUN_BYTES_MAX. */
@@ -55,18 +53,10 @@ struct alias_search {
     void *context;
 };
 
-static struct bytes csi_source_of(const struct store_object *pv)
-{
-    return slice_member(slice_from_member(pv->body, "spec"), "csi");
-}
-
 static bool visit_if_alias(void *context, const struct store_object *pv)
 {
     const struct alias_search *search = context;
-    const struct bytes source = csi_source_of(pv);
-    if (bytes_equal(slice_member(source, "volumeHandle"),
-                    slice_member(search->source, "volumeHandle")) &&
-        bytes_equal(slice_member(source, "driver"), slice_member(search->source, "driver")))
+    if (model_volume_sources_match(model_volume_source(pv->body), search->source))
         search->visit(search->context, pv);
     return true;
 }
@@ -77,7 +67,8 @@ void attachment_each_alias(const struct store *store, const struct store_object 
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     store_each_object(store, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                      visit_if_alias, &(struct alias_search){csi_source_of(pv), visit, context});
+                      visit_if_alias,
+                      &(struct alias_search){model_volume_source(pv->body), visit, context});
 }
 
 static void note_alias(void *context, const struct store_object *alias)

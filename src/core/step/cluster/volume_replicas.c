@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "controllers/csi.h"
+#include "controllers/pvc_protection.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
@@ -26,6 +27,11 @@ json_t *core_csi_volume(const struct core *core, const char *claim_key, struct e
 bool core_may_clone_locally(const struct core *core, const char *claim_key, const char *source_key)
 {
     return control_may_clone_locally(core->store, claim_key, source_key);
+}
+
+bool core_pvc_is_in_use(const struct core *core, const char *claim_key)
+{
+    return control_pvc_is_in_use(core->control, core->store, claim_key);
 }
 
 void core_volume_policy(const struct core *core, const struct core_object *claim,

@@ -29,6 +29,10 @@ bool model_volume_is_released(const json_t *volume);
 /* Returns the ID in MODEL_ANNOTATION_PINNED_NODE of a canonical PersistentVolume, or 0. */
 uint64_t model_volume_pinned_node(struct bytes volume,
                                   char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
+/* Returns spec.csi of a canonical PersistentVolume, as a part of `volume`. */
+struct bytes model_volume_source(struct bytes volume);
+/* Returns true if two such sources have the same driver and handle. */
+bool model_volume_sources_match(struct bytes a, struct bytes b);
 /* Identifies the storage behind an external PersistentVolume. Several may name the same. */
 void model_volume_id(const json_t *volume, char ret_id[static MODEL_VOLUME_ID_BYTES]);
 /* Builds the key of the volume's VolumeAttachment for a node, which has the same name as in
