@@ -13,6 +13,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "model/object/status_register.h"
 #include "model/object/volume_attachment.h"
 #include "model/object/volume_group.h"
 #include "model/validation/canonical.h"
@@ -463,6 +464,77 @@ START_TEST(a_shared_volume_waits_while_a_single_node_one_has_its_handle)
 }
 END_TEST
 
+/* Replaces the finalizers of a VolumeAttachment. */
+static void set_finalizers(const char *key, json_t *finalizers)
+{
+    struct core_object object;
+    ck_assert(core_object(c.peers[0].core, key, &object));
+    json_auto_t *json = model_body_parse(object.body);
+    (void)json_object_set_new(json_object_get(json, "metadata"), "finalizers", finalizers);
+    char *text = json_dumps(json, JSON_COMPACT);
+    put(key, "%s", text);
+    mem_free(text);
+    cluster_run(&c, 2000);
+}
+
+static void report_attached(const char *key)
+{
+    char status_key[MODEL_KEY_TEXT_BYTES_MAX], body[512];
+    struct core_object object;
+    ck_assert(core_object(c.peers[0].core, key, &object) &&
+              model_status_key_of(key, object.uid, status_key));
+    (void)snprintf(body, sizeof(body), "{\"object\":\"%s\",\"status\":{\"attached\":true}}", key);
+    (void)cluster_write(&c, 0, CORE_APPLY, status_key, body, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 3000);
+}
+
+START_TEST(a_running_holder_pins_a_volume_that_loses_the_finalizer_of_its_attacher)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *volume = volume_with_handle("a");
+    (void)model_attachment_key(volume, name_of(1), key);
+    delete_object("csidrivers.storage.k8s.io//a.example");
+    register_driver(1, 9);
+    put_volume("a", "a", "");
+    run_pod("a", "");
+    set_finalizers(key, json_pack("[s]", "external-attacher/a-example"));
+    report_attached(key);
+    list_mounts(1, "a");
+    ck_assert_uint_eq(pods_on(1), 1);
+    ck_assert_str_eq(annotation_of(VOLUMES "/a", MODEL_ANNOTATION_PINNED_NODE), "");
+    set_finalizers(key, json_array());
+    cluster_run(&c, 5000);
+    ck_assert_str_eq(annotation_of(VOLUMES "/a", MODEL_ANNOTATION_PINNED_NODE), pin_of(1));
+    ck_assert_uint_eq(c.peers[1].pods_stopped, 0);
+}
+END_TEST
+
+/* The attacher adds no finalizers. In round 1, the volume is shared. */
+START_TEST(an_attachment_that_outlasts_its_volume_is_deleted_after_the_unmount)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *volume = volume_with_handle("a");
+    (void)model_attachment_key(volume, name_of(1), key);
+    delete_object("csidrivers.storage.k8s.io//a.example");
+    register_driver(1, 9);
+    if (_i == 0)
+        put_volume("a", "a", "");
+    else
+        put_shared_volume("a", "a");
+    run_pod("a", "");
+    report_attached(key);
+    list_mounts(1, "a");
+    delete_object("deployments.apps/default/a");
+    delete_object(CLAIMS "/a");
+    delete_object(VOLUMES "/a");
+    cluster_run(&c, 20000);
+    ck_assert(!cluster_has(&c, 1, VOLUMES "/a") && cluster_has(&c, 1, key));
+    list_mounts(1, NULL);
+    cluster_run(&c, 20000);
+    ck_assert(!cluster_has(&c, 1, key) && !has_register("a"));
+}
+END_TEST
+
 /* It says "attached" even if a power failure has undone its deletion. */
 START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
 {
@@ -474,14 +546,7 @@ START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
     register_driver(1, 9);
     put_shared_volume("a", "a");
     run_pod("a", "");
-    ck_assert(core_object(c.peers[0].core, key, &object));
-    json_auto_t *json = model_body_parse(object.body);
-    (void)json_object_set_new(json_object_get(json, "metadata"), "finalizers",
-                              json_pack("[s]", "external-attacher/a-example"));
-    char *text = json_dumps(json, JSON_COMPACT);
-    put(key, "%s", text);
-    mem_free(text);
-    cluster_run(&c, 2000);
+    set_finalizers(key, json_pack("[s]", "external-attacher/a-example"));
     cluster_kill(&c, 1);
     cluster_start(&c, 1);
     cluster_run(&c, 20000);
@@ -544,11 +609,13 @@ START_TEST(a_restored_clone_is_bound_to_its_volume)
 }
 END_TEST
 
+/* In round 1, the volume is still staged for some time after its pod is gone. */
 START_TEST(a_leaving_node_stops_its_pod_before_the_replacement_is_ready)
 {
     register_driver(2, 9);
     put_volume("a", "a", "");
     run_pod("a", "");
+    list_mounts(2, _i == 1 ? "a" : NULL);
     register_driver(1, 9);
     cluster_step(
         &c, 2,
@@ -556,8 +623,11 @@ START_TEST(a_leaving_node_stops_its_pod_before_the_replacement_is_ready)
             .kind = EVENT_REQUEST,
             .request = {.id = ++c.requests, .verb = CORE_LEAVE, .ack_timeout_ms = 600000}});
     const uint64_t leave = c.requests;
-    for (int ms = 0; ms < 60000 && cluster_response(&c, leave) == NULL; ms++)
+    for (int ms = 0, idle_ms = 0; ms < 60000 && cluster_response(&c, leave) == NULL; ms++) {
+        if (pods_on(2) == 0 && ++idle_ms == 10000)
+            list_mounts(2, NULL);
         cluster_run(&c, 1);
+    }
     cluster_kill(&c, 2);
     cluster_run(&c, 60000);
     ck_assert_uint_eq(pods_on(1), 1);
@@ -655,11 +725,14 @@ int main(void)
     tcase_add_loop_test(tcase, only_a_removal_ends_the_wait_for_a_pinned_volume, 0, 2);
     tcase_add_test(tcase, a_volume_waits_for_a_node_that_the_cluster_does_not_know);
     tcase_add_test(tcase, a_shared_volume_waits_while_a_single_node_one_has_its_handle);
+    tcase_add_test(tcase, a_running_holder_pins_a_volume_that_loses_the_finalizer_of_its_attacher);
+    tcase_add_loop_test(tcase, an_attachment_that_outlasts_its_volume_is_deleted_after_the_unmount,
+                        0, 2);
     tcase_add_test(tcase, the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot);
     tcase_add_loop_test(tcase, an_offer_that_overtakes_the_volume_delays_its_pod_only_briefly, 1,
                         3);
     tcase_add_test(tcase, a_restored_clone_is_bound_to_its_volume);
-    tcase_add_test(tcase, a_leaving_node_stops_its_pod_before_the_replacement_is_ready);
+    tcase_add_loop_test(tcase, a_leaving_node_stops_its_pod_before_the_replacement_is_ready, 0, 2);
     tcase_add_test(tcase, only_the_deletion_of_its_claim_releases_a_volume);
     tcase_add_test(tcase, a_claim_gets_no_local_copy_of_a_claim_of_another_class);
     tcase_add_test(tcase, a_claim_gets_no_local_disk_while_its_class_is_gone);

@@ -8,26 +8,16 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/ascii.h"
-#include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "claims/matching.h"
 #include "csi.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_search.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
 #include "replication.h"
 #include "writes/writer.h"
-
-/* Real attachers add a finalizer with this prefix before they attach a volume. For a driver without
- * ControllerPublishVolume, external-attacher adds none, and reports success at once. */
-#define ATTACHER_FINALIZER "external-attacher/"
 
 /* One reconciliation. */
 struct attaching {
@@ -91,27 +81,13 @@ static bool create_attachment(const struct attaching *work, const struct attachm
     return output->write_object(output->context, &write);
 }
 
-/* Deletes a VolumeAttachment, but only once the attacher has responded to it. An earlier deletion
- * could overtake the attacher's finalizer, and leave the volume attached. Returns false if it has
- * to wait for that. */
-static bool delete_attachment(const struct reconcile_context *ctx,
-                              const struct store_object *object, const char *driver)
-{
-    const struct model_deletion deletion = model_deletion_of(object->body);
-    if (!deletion.has_finalizers && driver_status_of(ctx->view->store, object) == NULL &&
-        driver_requires_attachment(ctx->view->store, driver))
-        return false;
-    if (!deletion.marked)
-        object_submit_if_current(ctx, object, NULL);
-    return true;
-}
-
 /* Returns false, because the volume is not detached yet. */
 static bool detach(const struct attaching *work, const struct store_object *object)
 {
     json_auto_t *json = model_body_parse(object->body);
     json_auto_t *status = driver_read_status(work->ctx->view->store, object);
-    if (delete_attachment(work->ctx, object, work->driver) && strcmp(object->key, work->key) == 0)
+    if (attachment_object_delete(work->ctx, object, work->driver) &&
+        strcmp(object->key, work->key) == 0)
         memcpy(work->attachment->deleted_uid, object->uid, sizeof(object->uid));
     return hold_back(work, "CSI driver %s %s the volume from %.60s", work->driver,
                      field_at(status, "detachError") != NULL ? "cannot detach"
@@ -131,16 +107,6 @@ static bool is_attached(const struct attaching *work, const struct store_object 
            hold_back(work, "CSI driver %s %s the volume", work->driver,
                      field_at(status, "attachError") != NULL ? "cannot attach"
                                                              : "has yet to attach");
-}
-
-/* Returns true if the deletion of a VolumeAttachment would make its attacher cut the node off. */
-static bool is_fenced(const struct store_object *object)
-{
-    json_auto_t *json = model_body_parse(object->body);
-    JSON_ARRAY_FOREACH (finalizer, field_at(json, "metadata.finalizers"))
-        if (string_has_prefix(json_text(finalizer), ATTACHER_FINALIZER))
-            return true;
-    return false;
 }
 
 static struct attachment_record own_record(const struct attaching *work)
@@ -229,40 +195,12 @@ static bool recorded_is_gone(const struct attaching *work,
     return record->node == 0 || store_is_deleted(work->ctx->view->store, ret_key, record->uid);
 }
 
-struct stray_search {
-    const struct attaching *work;
-    const char *kept_key, *source;
-    const struct store_object *found;
-};
-
-static bool find_stray(void *context, const struct store_object *object)
-{
-    struct stray_search *search = context;
-    char key[MODEL_KEY_TEXT_BYTES_MAX], node_name[MODEL_NAME_CHARS_MAX + 1];
-    if (strcmp(object->key, search->kept_key) != 0 &&
-        model_json_contains(object->body, search->source, 0) &&
-        slice_text(slice_member(slice_from_member(object->body, "spec"), "nodeName"), node_name,
-                   sizeof(node_name)) &&
-        strcmp(model_attachment_key(search->work->volume, node_name, key), object->key) == 0)
-        search->found = object;
-    return search->found == NULL;
-}
-
 /* Returns a VolumeAttachment of the volume other than `kept_key`, or NULL. The register does not
- * know those from before a reset of the voters, or before a change of the access modes. With
- * `is_any`, it may be for any PersistentVolume with the same handle. */
+ * know those from before a reset of the voters, or before a change of the access modes. */
 static const struct store_object *find_other_attachment(const struct attaching *work,
                                                         const char *kept_key, bool is_any)
 {
-    buf_auto_t source = BUF_INIT;
-    buf_printf(&source, "\"%s\":\"%s\"", is_any ? "attacher" : "persistentVolumeName",
-               is_any ? work->driver : work->attachment->volume);
-    struct stray_search search = {.work = work, .kept_key = kept_key, .source = buf_text(&source)};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    store_each_object(work->ctx->view->store,
-                      model_key_prefix(&model_kind_volumeattachment, NULL, prefix), find_stray,
-                      &search);
-    return search.found;
+    return attachment_object_find(work->ctx->view->store, work->volume, is_any, kept_key);
 }
 
 /* Notes the deletion of the recorded VolumeAttachment in the register first. The attacher may act
@@ -320,10 +258,15 @@ static bool take_from_others(const struct attaching *work, const char *kept_key)
     if (!detach_others(work, kept_key))
         return false;
     /* Its pods may have started without a lease, so it must not be detached from them. */
-    return !work->needs_attacher || find_other_attachment(work, work->key, true) == NULL ||
-           hold_back(
-               work,
-               "another PersistentVolume with the same volumeHandle is attached to another node");
+    const struct store_object *object =
+        work->needs_attacher ? find_other_attachment(work, work->key, true) : NULL;
+    json_auto_t *json = object != NULL ? model_body_parse(object->body) : NULL;
+    return object == NULL ||
+           hold_back(work,
+                     "persistentvolume %.40s has the same volumeHandle, and is attached to %.30s; "
+                     "if that node is off, delete its VolumeAttachment",
+                     field_text(json, "spec.source.persistentVolumeName"),
+                     field_text(json, "spec.nodeName"));
 }
 
 static bool attach_exclusively(const struct attaching *work)
@@ -359,7 +302,7 @@ static bool attach_exclusively(const struct attaching *work)
     const struct attachment_lease *lease = &work->attachment->lease;
     return is_attached(work, object) &&
            (work->attachment->is_ready || (lease->is_known && lease->request == 0)) &&
-           pin_unless_safe(work, is_fenced(object));
+           pin_unless_safe(work, attachment_object_is_fenced(object));
 }
 
 /* Detaches a volume that this node does not need, wherever it is attached, and releases its lease.
@@ -384,17 +327,23 @@ static bool clean_up(const struct attaching *work)
 }
 
 /* Releases the lease of a volume whose PersistentVolume is gone, so that its register is deleted.
- * Returns true if nothing is left to do. */
+ * A VolumeAttachment outlasts it if the attacher does nothing. Returns true if nothing is left to
+ * do. */
 static bool release_deleted(const struct attaching *work)
 {
     const struct attachment_lease *lease = &work->attachment->lease;
     const struct store_object *recorded =
         store_object_by_uid(work->ctx->view->store, lease->record.uid);
-    if (!attachment_lease_is_held(work->ctx, work->attachment) ||
-        (lease->record.node != 0 && recorded != NULL))
+    if (!attachment_lease_is_held(work->ctx, work->attachment))
         return true;
-    attachment_lease_write(work->ctx, work->attachment, &(struct attachment_record){.holder = 0});
-    return false;
+    if (lease->record.node == 0 || recorded == NULL) {
+        attachment_lease_write(work->ctx, work->attachment,
+                               &(struct attachment_record){.holder = 0});
+        return false;
+    }
+    json_auto_t *json = model_body_parse(recorded->body);
+    return attachment_object_is_fenced(recorded) ||
+           !attachment_object_delete(work->ctx, recorded, field_text(json, "spec.attacher"));
 }
 
 static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
@@ -464,40 +413,3 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
                                                   : reconcile_shared(&work, has_pods);
     return is_reviewed && is_done;
 }
-
-/* ---- VolumeAttachments that nobody tracks: this node's after a restart, and those of nodes that
- * are gone */
-
-static bool has_abandoned(const struct control_view *view, uint64_t id)
-{
-    const struct control_node node = node_find(view, id);
-    return node.presence != CONTROL_NODE_PRESENT &&
-           (node.presence != CONTROL_NODE_UNREACHABLE ||
-            view->now.boot_ms >= node.since_boot_ms + ABANDONED_MS);
-}
-
-static boot_ms_t survey_attachment(const struct object_view *view,
-                                   const struct object_writer *writer)
-{
-    const struct reconcile_context *ctx = writer->ctx;
-    json_auto_t *json = model_body_parse(view->object->body);
-    const json_t *annotations = field_at(json, "metadata.annotations");
-    uint64_t node = 0;
-    (void)model_node_id_parse(
-        json_text(json_object_get(annotations, MODEL_ANNOTATION_ATTACHED_NODE)), SIZE_MAX, &node);
-    if (node == 0)
-        return BOOT_MS_NEVER;
-    const bool is_own = node == ctx->control->config.node;
-    if (!is_own && (view->lacks_majority || !has_abandoned(view->cluster, node) ||
-                    object_coordinator(view->cluster, view->object) != ctx->control->config.node))
-        return view->now.boot_ms + CSI_SURVEY_MS;
-    const struct store_object *pv =
-        pv_find(view->store, field_text(json, "spec.source.persistentVolumeName"));
-    const struct attachment *attachment = attachment_ensure(ctx->control, view->cluster, pv);
-    if (!is_own && (attachment == NULL || !attachment->is_exclusive))
-        (void)delete_attachment(ctx, view->object, field_text(json, "spec.attacher"));
-    return view->now.boot_ms + CSI_SURVEY_MS;
-}
-
-const struct object_controller object_controller_attachments = {
-    .kind = &model_kind_volumeattachment, .reconcile = survey_attachment};

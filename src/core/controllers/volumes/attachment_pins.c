@@ -82,14 +82,13 @@ bool attachment_pin_clear(const struct reconcile_context *ctx, struct attachment
     return false;
 }
 
-bool control_has_idle_pin(const struct control *control)
+bool control_has_pin(const struct control *control)
 {
     const struct attachment *attachment = NULL;
     TAILQ_FOREACH (attachment, &control->attachments.list, link) {
         const struct attachment_record *record = &attachment->lease.record;
-        if (!attachment->is_mounted &&
-            (attachment->is_annotated ||
-             (record->is_pinned && record->holder == control->config.node)))
+        if (attachment->is_annotated ||
+            (record->is_pinned && record->holder == control->config.node))
             return true;
     }
     return false;

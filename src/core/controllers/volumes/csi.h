@@ -45,6 +45,18 @@ void attachments_run(const struct reconcile_context *ctx);
 bool attaching_advance(const struct reconcile_context *ctx, struct attachment *attachment,
                        bool has_pods);
 
+/* ---- attachment_objects.c: VolumeAttachments */
+/* Returns true if its deletion would make its attacher cut the node off. */
+bool attachment_object_is_fenced(const struct store_object *object);
+/* Deletes it, but only once the attacher has responded to it. An earlier deletion could overtake
+ * the attacher's finalizer, and leave the volume attached. Returns false if it has to wait. */
+bool attachment_object_delete(const struct reconcile_context *ctx,
+                              const struct store_object *object, const char *driver);
+/* Returns one other than `kept_key` for the PersistentVolume, or with `is_any` for any that has its
+ * handle. NULL if there is none. O(all VolumeAttachments). */
+const struct store_object *attachment_object_find(const struct store *store, const json_t *volume,
+                                                  bool is_any, const char *kept_key);
+
 /* ---- attachment_pins.c: the copy of a pin in the PersistentVolume */
 /* Returns another node to which the volume is pinned, and that has not been removed, or 0. */
 uint64_t attachment_pin_find_other(const struct reconcile_context *ctx,

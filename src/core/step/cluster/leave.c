@@ -170,7 +170,7 @@ void leaving_tick(struct core *core)
     if (leave->step == LEAVE_MOVING && (late || control_running(core->control) == 0))
         stop_rest(core);
     if (leave->step != LEAVE_STOPPING ||
-        (!late && (control_pods_count(core->control) > 0 || control_has_idle_pin(core->control))))
+        (!late && (control_pods_count(core->control) > 0 || control_has_pin(core->control))))
         return;
     leave->step = LEAVE_ANNOUNCING;
     leave->until_boot_ms = BOOT_MS_NEVER;

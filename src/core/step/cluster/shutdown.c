@@ -41,7 +41,7 @@ static void hand_over(struct core *core, const struct control_view *view)
 {
     const char *claim_key = control_volume_awaiting_replica(core->control, view);
     const bool is_released =
-        core_volumes_release(core) == CORE_RELEASE_DONE && !control_has_idle_pin(core->control);
+        core_volumes_release(core) == CORE_RELEASE_DONE && !control_has_pin(core->control);
     if ((claim_key != NULL || !is_released) && strong_sees_majority(core) &&
         core->now.boot_ms < core->shutdown.until_boot_ms)
         return;

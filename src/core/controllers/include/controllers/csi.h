@@ -13,8 +13,8 @@ bool control_may_clone_locally(const struct store *store, const char *claim_key,
                                const char *source_key);
 /* Returns true for an external PersistentVolume whose PVC exists. Its deletion has to wait. */
 bool control_pv_is_bound(const struct store *store, const struct store_object *object);
-/* Returns true while an unmounted volume is still pinned to this node. If the agent stopped now,
- * other nodes would wait for it. */
-bool control_has_idle_pin(const struct control *control);
+/* Returns true while a volume is pinned to this node, which outlasts its pods until it is unstaged.
+ * If the agent stopped now, other nodes would wait for it. */
+bool control_has_pin(const struct control *control);
 
 #endif
