@@ -690,6 +690,8 @@ START_TEST(hooks_follow_redirects)
         make_probe(&spec.containers[0].startup_probe, RUNTIME_ACTION_TCP);
         spec.containers[0].startup_probe.failure_threshold = 1000000;
         spec.pod.containers_count = 2;
+        /* The server may exit before it responds. The failed hook must not end the pod then. */
+        spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
         rig_start(&rig, &spec);
         rig_wait_restarts(&rig, 1, 1);
     } else {
