@@ -324,6 +324,27 @@ static void install_gateways(void)
            OBJECT("GatewayClass", "c", "", "\"controllerName\":\"shoal.dev/gateway\""), 201, "");
 }
 
+START_TEST(a_gateway_records_who_had_the_catch_all)
+{
+    static const char ingresses[] = "/apis/networking.k8s.io/v1/namespaces/kube-public/ingresses";
+    static const char owner[] = "catch-all-owner\":\"kube-public\"";
+    install_gateways();
+    expect(
+        "POST", ingresses,
+        "{\"metadata\":{\"name\":\"i\"},\"spec\":{\"rules\":[{\"http\":{\"paths\":[{\"path\":\"/\","
+        "\"pathType\":\"Prefix\",\"backend\":{\"service\":{\"name\":\"s\",\"port\":{\"number\":80}}"
+        "}}]}}]}}",
+        201, "");
+    expect("POST", GATEWAYS,
+           OBJECT("Gateway", "a", "",
+                  "\"gatewayClassName\":\"c\",\"listeners\":[{\"port\":80,\"protocol\":\"HTTP\"}]"),
+           201, owner);
+    expect("PATCH", GATEWAYS "/a", "{\"metadata\":{\"annotations\":null}}", 200, owner);
+    expect("POST", GATEWAYS, OBJECT("Gateway", "b", "\"annotations\":7,", "\"listeners\":[{}]"),
+           400, "annotations");
+}
+END_TEST
+
 START_TEST(an_annotation_takes_no_address_that_is_in_use)
 {
     install_gateways();
@@ -395,6 +416,7 @@ int main(void)
     tcase_add_test(tcase, services_of_one_namespace_share_an_address);
     tcase_add_test(tcase, the_deletion_of_a_class_moves_no_host);
     tcase_add_test(tcase, a_pool_name_causes_a_warning);
+    tcase_add_test(tcase, a_gateway_records_who_had_the_catch_all);
     tcase_add_test(tcase, an_annotation_takes_no_address_that_is_in_use);
     tcase_add_test(tcase, an_address_is_not_given_away_while_an_object_stores_it);
     tcase_add_test(tcase, the_quota_counts_the_addresses_of_gateways);

@@ -6,6 +6,7 @@
 #include "lookup/lookup.h"
 #include "model/decode/gateway.h"
 #include "model/decode/workload.h"
+#include "service/gateway.h"
 #include "service/ingress.h"
 #include "shoal/gateways.h"
 
@@ -55,6 +56,16 @@ static void check_gateway_object(struct write_check *check)
 {
     (void)core_services(check->core);
     (void)core_gateway_allows(check->core, check->key, check->body, &check->reason);
+}
+
+void exposure_note_catch_all(struct api_request *request, const struct resource_path *path,
+                             json_t *json)
+{
+    for (enum model_gateway_kind kind = 0; kind < MODEL_GATEWAY_KINDS_COUNT; kind++)
+        if ((kind == MODEL_GATEWAY || model_gateway_kinds[kind].is_route) &&
+            strcmp(path->kind->key_type, model_gateway_kinds[kind].info.key_type) == 0)
+            services_note_catch_all(core_services(request->api->host.core), kind,
+                                    path->namespace_name, json);
 }
 
 /* ---- LoadBalancer Services */

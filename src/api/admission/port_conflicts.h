@@ -8,7 +8,10 @@
  * host ports. Sends an error response and returns false on denial. */
 bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object);
-/* The same for a deletion, which can make Shoal serve other objects. */
+/* Records in an object of the Gateway API what it must not claim. Leaves other objects alone. */
+void exposure_note_catch_all(struct api_request *request, const struct resource_path *path,
+                             json_t *json);
+/* Like `exposure_allows`, for a deletion, which can make Shoal serve other objects. */
 bool exposure_allows_deletion(struct api_request *request, const struct resource_path *path);
 /* Returns true, and appends why, if the pods of `after` have a host port that tenants may not use,
  * and that those of `before` lack. */

@@ -1,6 +1,7 @@
 /* Writes custom objects with the schema of their definition. */
 #include <string.h>
 
+#include "admission/port_conflicts.h"
 #include "base/memory.h"
 #include "custom/custom.h"
 #include "floating/floating.h"
@@ -56,6 +57,8 @@ bool custom_choose(struct api_request *request, const struct resource_path *path
     if (!is_allowed)
         respond_failure(request, 403, "Forbidden", NULL,
                         "create not allowed while custom resource definition is terminating");
+    else
+        exposure_note_catch_all(request, path, json);
     return is_allowed && floating_assign_gateway(request, path, json);
 }
 

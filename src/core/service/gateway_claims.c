@@ -3,7 +3,10 @@
  * itself can therefore add a claim, and that write is checked here. */
 #include <string.h>
 
+#include "base/memory_auto.h"
 #include "base/minmax.h"
+#include "model/object/annotation.h"
+#include "model/validation/canonical.h"
 #include "service/refresh.h"
 #include "services_internal.h"
 
@@ -60,6 +63,12 @@ static bool names_catch_all(const struct model_gateway_ref *parent,
     return false;
 }
 
+static bool may_claim_for(const struct ingress_record *half, const char *namespace_name)
+{
+    const char *owner = spec_of(half)->catch_all_owner;
+    return owner[0] == '\0' || strcmp(owner, namespace_name) == 0;
+}
+
 /* ---- Claims */
 
 static void claim_hosts(struct ingress_table *table, const struct ingress_record *record)
@@ -77,7 +86,9 @@ static void claim_hosts(struct ingress_table *table, const struct ingress_record
     }
     for (size_t i = 0; i < spec->parents_count && is_catch_all_route(record); i++) {
         const struct ingress_record *gateway = gateways_find_parent(table, &spec->parents[i]);
-        if (names_catch_all(&spec->parents[i], gateway))
+        if (names_catch_all(&spec->parents[i], gateway) &&
+            may_claim_for(record, gateway->namespace_name) &&
+            may_claim_for(gateway, gateway->namespace_name))
             ingress_table_add_claim(
                 table,
                 (struct host_owner){.host = {"", false},
@@ -95,19 +106,42 @@ void gateways_claim(struct ingress_table *table)
             claim_hosts(table, table->records[i]);
 }
 
-/* ---- Writes of catch-alls. Another node may be writing the other half of the pair, so each half
- * is checked as if the other existed. `stored` is NULL for a new object. */
+/* ---- Writes of catch-alls. Each half alone is harmless, so it is accepted. But another node may
+ * be writing the other half, so it records that it can never claim what now has another owner. */
 
-static bool cannot_take_catch_all(const struct ingress_table *table, const char *namespace_name,
-                                  wall_ms_t since_wall_ms, struct buf *reason)
+static bool is_rival_half(const struct model_gateway_object *spec, const char *owner)
 {
-    if (ingress_table_claim_loses(table, "", since_wall_ms) ||
-        ingress_table_host_is_free(table, "", namespace_name, reason))
-        return true;
-    buf_append_text(reason, ", or delete this object and create it again");
-    return false;
+    bool is_rival = false;
+    for (size_t i = 0; i < spec->listeners_count; i++)
+        is_rival |=
+            spec->listeners[i].hostname[0] == '\0' && strcmp(spec->namespace_name, owner) != 0;
+    for (size_t i = 0; i < spec->parents_count && spec->hostnames_count == 0; i++)
+        is_rival |= is_gateway_ref(&spec->parents[i]) &&
+                    strcmp(spec->parents[i].namespace_name, owner) != 0;
+    return is_rival;
 }
 
+void services_note_catch_all(const struct services *services, enum model_gateway_kind kind,
+                             const char *namespace_name, json_t *object)
+{
+    const struct host_owner *owner = ingress_table_receiver(&services->ingresses, "");
+    json_t *metadata = json_object_get(object, "metadata");
+    struct model_gateway_object spec;
+    size_t size_bytes;
+    (void)json_object_del(json_object_get(metadata, "annotations"),
+                          MODEL_ANNOTATION_CATCH_ALL_OWNER);
+    if (owner == NULL)
+        return;
+    MEM_AUTO char *body = model_dump_generated(object, &size_bytes);
+    model_gateway_decode(kind, namespace_name, (struct bytes){(const uint8_t *)body, size_bytes},
+                         &spec);
+    if (is_rival_half(&spec, owner->namespace_name))
+        model_annotate(object, MODEL_ANNOTATION_CATCH_ALL_OWNER,
+                       json_string(owner->namespace_name));
+    model_gateway_fini(&spec);
+}
+
+/* `stored` is NULL for a new object. */
 static bool had_catch_all_parent(const struct ingress_record *stored,
                                  const struct model_gateway_ref *parent)
 {
@@ -127,40 +161,11 @@ static bool catch_all_parents_are_allowed(const struct ingress_table *table,
 {
     for (size_t i = 0; is_catch_all_route(route) && i < spec_of(route)->parents_count; i++) {
         const struct model_gateway_ref *parent = &spec_of(route)->parents[i];
-        if (!is_gateway_ref(parent) || had_catch_all_parent(stored, parent))
-            continue;
-        const struct ingress_record *gateway = gateways_find_parent(table, parent);
-        const wall_ms_t since_wall_ms = max_u64(
-            route->created_wall_ms, gateway != NULL ? gateway->created_wall_ms : UINT64_MAX);
-        if (names_catch_all(parent, gateway)
-                ? !ingress_table_host_is_free(table, "", parent->namespace_name, reason)
-                : !cannot_take_catch_all(table, parent->namespace_name, since_wall_ms, reason))
+        if (is_gateway_ref(parent) && !had_catch_all_parent(stored, parent) &&
+            names_catch_all(parent, gateways_find_parent(table, parent)) &&
+            !ingress_table_host_is_free(table, "", parent->namespace_name, reason))
             return false;
     }
-    return true;
-}
-
-static bool had_catch_all_listener(const struct ingress_record *stored,
-                                   const struct ingress_record *gateway, size_t index)
-{
-    const struct model_gateway_listener *listener = &spec_of(gateway)->listeners[index];
-    for (size_t i = 0; stored != NULL && i < spec_of(stored)->listeners_count; i++)
-        if (is_catch_all_listener(stored, i) &&
-            strcmp(spec_of(stored)->listeners[i].name, listener->name) == 0 &&
-            spec_of(stored)->listeners[i].port == listener->port)
-            return stored->gateway->since_wall_ms <= gateway->gateway->since_wall_ms;
-    return false;
-}
-
-static bool catch_all_listeners_are_allowed(const struct ingress_table *table,
-                                            const struct ingress_record *stored,
-                                            const struct ingress_record *gateway,
-                                            struct buf *reason)
-{
-    for (size_t i = 0; i < spec_of(gateway)->listeners_count; i++)
-        if (is_catch_all_listener(gateway, i) && !had_catch_all_listener(stored, gateway, i))
-            return cannot_take_catch_all(table, gateway->namespace_name,
-                                         gateway->gateway->since_wall_ms, reason);
     return true;
 }
 
@@ -304,8 +309,7 @@ static bool claims_are_allowed(const struct ingress_table *table,
 {
     return table->class_wall_ms == UINT64_MAX ||
            (hostnames_are_allowed(table, stored, record, reason) &&
-            catch_all_parents_are_allowed(table, stored, record, reason) &&
-            catch_all_listeners_are_allowed(table, stored, record, reason));
+            catch_all_parents_are_allowed(table, stored, record, reason));
 }
 
 bool services_gateway_allows(const struct services *services, const struct store *store,

@@ -261,10 +261,16 @@ static size_t serve_parent(const struct services *services, struct ingress_recor
         parent->accepted = resolved;
     else if (!record->is_admitted)
         parent->accepted = over_budget;
+    else if (parent->lost_host != NULL && parent->lost_host[0] != '\0')
+        parent->accepted = (struct model_gateway_problem){
+            "HostTaken", "the host belongs to another namespace", parent->lost_host};
     else if (parent->lost_host != NULL)
-        parent->accepted =
-            (struct model_gateway_problem){"HostTaken", "the host belongs to another namespace",
-                                           parent->lost_host[0] != '\0' ? parent->lost_host : "*"};
+        parent->accepted = (struct model_gateway_problem){
+            "HostTaken",
+            "another namespace receives the requests for all other hosts; set hostnames, or if it "
+            "no longer does, remove the annotation " MODEL_ANNOTATION_CATCH_ALL_OWNER
+            " from the route and its Gateway",
+            NULL};
     else
         parent->accepted = (struct model_gateway_problem){
             "NotAllowedByListeners", "the listener is not served; see the status of the Gateway",

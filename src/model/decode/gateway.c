@@ -286,9 +286,13 @@ void model_gateway_decode(enum model_gateway_kind kind, const char *namespace_na
     struct model_gateway_object *object = ret_object;
     model_json_prepare();
     json_auto_t *spec = slice_parse(slice_member(canonical, "spec"));
+    char owner[MODEL_NAME_CHARS_MAX + 1];
+    (void)slice_text(slice_annotation(canonical, MODEL_ANNOTATION_CATCH_ALL_OWNER), owner,
+                     sizeof(owner));
     *object = (struct model_gateway_object){
         .kind = kind,
         .namespace_name = model_arena_text(&decoder.arena, namespace_name, strlen(namespace_name)),
+        .catch_all_owner = model_arena_text(&decoder.arena, owner, strlen(owner)),
         .class_name = ""};
     if (!json_is_object(spec))
         model_decode_fail(&decoder, "spec");

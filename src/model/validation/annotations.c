@@ -12,6 +12,7 @@
 #include "encoding/json/json.h"
 #include "formats.h"
 #include "model/decode/address_pool.h"
+#include "model/decode/gateway.h"
 #include "model/decode/ingress.h"
 #include "model/decode/service.h"
 #include "model/decode/workload.h"
@@ -288,6 +289,7 @@ static const struct known table[] = {
      .expected = "CONTAINER=DIGEST pairs separated by spaces"},
     {MODEL_ANNOTATION_FLOATING_ADDRESS, .fits = is_floating_address,
      .expected = "an IPv4 address or \"" MODEL_FLOATING_ADDRESS_AUTO "\""},
+    {.name = MODEL_ANNOTATION_CATCH_ALL_OWNER},
     {MODEL_ANNOTATION_ROLLOUT, .choices = {"complete", "failed"}},
     {.name = MODEL_ANNOTATION_UNDONE},
     {PREFIX "reverted-revision", NUMBER},

@@ -74,6 +74,18 @@ static void put(const char *name, const char *spec)
     store(key_of(name), body);
 }
 
+/* Returns the body that the API would store. Free it with `mem_free`. */
+static char *as_admitted(const char *name, const char *spec)
+{
+    size_t size_bytes;
+    char namespace_name[64] = "";
+    const enum model_gateway_kind kind = model_gateway_kind_of(key_of(name));
+    json_auto_t *object = json_pack("{s:{}, s:o}", "metadata", "spec", parse_yaml(spec));
+    (void)sscanf(name, "%*s %63[^/]", namespace_name);
+    services_note_catch_all(core_services(c.peers[via].core), kind, namespace_name, object);
+    return model_dump_generated(object, &size_bytes);
+}
+
 static void apply(const char *manifest)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -497,18 +509,44 @@ START_TEST(a_hostname_is_reserved_before_it_is_served)
 }
 END_TEST
 
-/* Another node could write the other half at the same time. */
+#define HOSTLESS       "{gatewayClassName: shoal, listeners: [{" OPEN "}]}"
+#define HOSTLESS_GUEST "{" PARENT ", rules: [{}]}"
+
+/* Each half is accepted by a node that has not seen the other. */
+static void put_catch_all_at_once(void)
+{
+    MEM_AUTO char *route = as_admitted("HTTPRoute red/r", OWN_ROUTE(""));
+    MEM_AUTO char *gateway = as_admitted("Gateway red/g", HOSTLESS);
+    ck_assert_str_eq(rejection("HTTPRoute red/r", OWN_ROUTE("")), "");
+    ck_assert_str_eq(rejection("Gateway red/g", HOSTLESS), "");
+    store(key_of("HTTPRoute red/r"), route);
+    store(key_of("Gateway red/g"), gateway);
+}
+
 START_TEST(neither_half_of_a_catch_all_can_prepare_to_take_it)
 {
-    static const char hostless[] = "{gatewayClassName: shoal, listeners: [{" OPEN "}]}";
     put("Gateway red/g", GATEWAY_FOR("red.io"));
     put("HTTPRoute red/r", OWN_ROUTE("red.io"));
     apply_ingress("blue", "");
-    ck_assert_str_ne(rejection("HTTPRoute red/r", OWN_ROUTE("")), "");
-    ck_assert_str_ne(rejection("Gateway red/g", hostless), "");
-    /* Their claims would be the newer ones. */
-    ck_assert_str_eq(rejection("HTTPRoute red/new", OWN_ROUTE("")), "");
-    ck_assert_str_eq(rejection("Gateway red/new", hostless), "");
+    put_catch_all_at_once();
+    ck_assert_str_eq(owner_of(""), "blue");
+    ck_assert_str_eq(problems("HTTPRoute red/r"), "[Accepted=False:HostTaken ]");
+    ck_assert_str_ne(rejection("HTTPRoute red/new", OWN_ROUTE("")), "");
+}
+END_TEST
+
+START_TEST(a_catch_all_outlasts_its_oldest_route)
+{
+    put("HTTPRoute blue/first", HOSTLESS_GUEST);
+    put_catch_all_at_once();
+    put("HTTPRoute blue/second", HOSTLESS_GUEST);
+    store(key_of("HTTPRoute blue/first"), "");
+    ck_assert_str_eq(owner_of(""), "infra");
+    /* Once it is free, it goes to whoever writes again. */
+    store(key_of("HTTPRoute blue/second"), "");
+    ck_assert_str_eq(owner_of(""), "");
+    put_catch_all_at_once();
+    ck_assert_str_eq(owner_of(""), "red");
 }
 END_TEST
 
@@ -666,7 +704,7 @@ static size_t written_count;
 
 static void set_custom(struct random_write *write, const char *name, const char *spec)
 {
-    MEM_AUTO char *body = body_of(parse_yaml(spec));
+    MEM_AUTO char *body = as_admitted(name, spec);
     (void)snprintf(write->key, sizeof(write->key), "%s", key_of(name));
     (void)snprintf(write->body, sizeof(write->body), "%s", body);
 }
@@ -1029,6 +1067,7 @@ int main(void)
     tcase_add_test(tcase, a_host_belongs_to_one_namespace_across_ingresses_and_routes);
     tcase_add_test(tcase, a_hostname_is_reserved_before_it_is_served);
     tcase_add_test(tcase, neither_half_of_a_catch_all_can_prepare_to_take_it);
+    tcase_add_test(tcase, a_catch_all_outlasts_its_oldest_route);
     tcase_add_test(tcase, a_shared_host_returns_to_its_listener);
     tcase_add_test(tcase, a_class_takes_nothing_from_ingresses);
     tcase_add_test(tcase, a_gateway_that_loses_a_race_gets_another_address);

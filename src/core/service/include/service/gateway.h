@@ -36,6 +36,9 @@ struct gateway_report {
  * the Service table. `services_each_changed_ingress` visits the key when it changes. O(log n). */
 const struct gateway_report *services_gateway_report(const struct services *services,
                                                      const char *key);
+/* Sets or removes MODEL_ANNOTATION_CATCH_ALL_OWNER in an object that is about to be written. */
+void services_note_catch_all(const struct services *services, enum model_gateway_kind kind,
+                             const char *namespace_name, json_t *object);
 /* Returns true if Shoal serves any Ingress or Gateway. O(1). */
 bool services_have_routes(const struct services *services);
 

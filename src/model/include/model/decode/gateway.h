@@ -12,6 +12,8 @@
 #define MODEL_GATEWAY_GROUP "gateway.networking.k8s.io"
 /* The controllerName that a GatewayClass uses for Shoal. */
 #define MODEL_GATEWAY_CONTROLLER "shoal.dev/gateway"
+/* The namespace that had the catch-all when a Gateway or route was written (docs/adr/0246). */
+#define MODEL_ANNOTATION_CATCH_ALL_OWNER "shoal.dev/catch-all-owner"
 
 /* In the order of their keys. */
 enum model_gateway_kind {
@@ -117,6 +119,7 @@ struct model_gateway_object {
     enum model_gateway_kind kind;
     const char *namespace_name;
     struct model_gateway_problem problem; /* Why the object as a whole cannot be accepted. */
+    const char *catch_all_owner;          /* MODEL_ANNOTATION_CATCH_ALL_OWNER. */
 
     bool is_for_shoal; /* A GatewayClass names Shoal as its controller. */
 
