@@ -19,6 +19,19 @@ static void on_shutdown_announced(uv_timer_t *timer)
     agent_stop(timer->data);
 }
 
+/* Datagrams are sent during the step, so the announcement does not delay the exit. */
+static void exit_leaving_pods(struct agent *agent)
+{
+    if (agent->core != NULL && !agent->closing)
+        agent_step(agent, &(struct event){.kind = EVENT_EXIT});
+    agent_stop(agent);
+}
+
+static void on_release_announced(uv_timer_t *timer)
+{
+    exit_leaving_pods(timer->data);
+}
+
 static void warn_of_leases(void)
 {
     agent_log_at(AGENT_WARNING, "cannot reach the voters to give up the leases of volumes: their "
@@ -33,14 +46,14 @@ static void on_release_check(uv_timer_t *timer)
         return;
     if (release != CORE_RELEASE_DONE)
         warn_of_leases();
-    (void)uv_timer_start(timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
+    (void)uv_timer_start(timer, on_release_announced, SHUTDOWN_GOSSIP_MS, 0);
 }
 
 void shutdown_stop_agent(struct agent *agent)
 {
     if (agent->runtime == NULL || agent->closing || agent->release_until_boot_ms != 0 ||
         core_volumes_release(agent->core) == CORE_RELEASE_DONE) {
-        agent_stop(agent);
+        exit_leaving_pods(agent);
         return;
     }
     agent->release_until_boot_ms = agent_now().boot_ms + CORE_RELEASE_MS_MAX;

@@ -265,7 +265,7 @@ case_no_request_fails_while_everything_changes() {
 }
 
 # Runs one pod that is slow to become Ready. Restarts the agents of its node and of a node without pods, as systemd
-# would.
+# would. Each stays down for longer than peers wait for an agent that has crashed.
 case_a_restart_of_agents_fails_no_connection() {
     local holder other port name pod
     given_cluster
@@ -282,9 +282,12 @@ case_a_restart_of_agents_fails_no_connection() {
     load_begin m6 300 "http://$(machine_address "$other")/" "http://$(machine_address "$other"):$port/" "http://$(machine_address "$holder"):$port/"
     for name in "$holder" "$other"; do
         machine_signal "$name" agent TERM
+        expect_soon 10 "the agent has ended" eval '! machine_spawned "$name" agent'
+        sleep 3
         cluster_agent_start "$name"
     done
     expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
+    expect_equal "the pods" "$pod" "$(pods m1 '.items[].metadata.name')"
     # Delete the pod, and kill its agent during the last second in which the pod still serves requests.
     machine_exec "$holder" shoal delete pod "$pod" --wait=false
     expect_soon 5 "the pod stops" eval '[[ $(pods "$other" ".items[] | select(ready) | .metadata.name") != *"$pod"* ]]'

@@ -1,5 +1,5 @@
 /* Maintains this node's own record: refutation (SWIM 4.2), duplicate node keys, updates and leaving
- * (proto/gossip.md 3.4, 4.7, 4.9, 5.4). */
+ * (proto/gossip.md 3.4, 4.7, 4.9, 5.4, 5.7). */
 #include "base/assert.h"
 #include "table.h"
 
@@ -239,7 +239,7 @@ bool member_record_is_authentic(const struct wire_member *record, const struct s
 
 /* ---- Leaving and updating */
 
-static void send_leave(struct member_table *table, struct member_output *output)
+static void send_farewell(struct member_table *table, struct member_output *output)
 {
     struct member_view targets[MEMBER_PICK_MAX];
     size_t count = member_pick(table, LEAVE_TARGETS, 0, NULL, NULL, targets);
@@ -248,6 +248,11 @@ static void send_leave(struct member_table *table, struct member_output *output)
         memcpy(address.ip, targets[i].record->address.ip, sizeof(address.ip));
         send_self(table, targets[i].node, &address, output);
     }
+}
+
+static void send_leave(struct member_table *table, struct member_output *output)
+{
+    send_farewell(table, output);
     table->leave_rounds_count++;
     table->leave_due_ms = table->now_ms + LEAVE_PAUSE_MS;
     if (table->leave_rounds_count >= LEAVE_ROUNDS) {
@@ -268,6 +273,18 @@ void member_leave(struct member_table *table, struct instant now, struct member_
     advance(table, value, 0, output);
     table->leave_rounds_count = 0;
     send_leave(table, output);
+}
+
+void member_announce_restart(struct member_table *table, struct instant now,
+                             struct member_output *output)
+{
+    clock_enter(table, now);
+    if (table->left || !table->started)
+        return;
+    struct wire_member value = *self_value(table);
+    value.restarting = true;
+    advance(table, value, 0, output);
+    send_farewell(table, output);
 }
 
 void member_update_self(struct member_table *table, struct instant now,

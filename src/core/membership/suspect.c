@@ -193,11 +193,22 @@ void suspect_step(struct member_table *table, struct inquiry *inquiry, struct me
 
 /* ---- Death */
 
+/* Returns until when a dead member may still be restarting (proto/gossip.md 5.7). Without an
+ * accuser, it has been silent since this node first heard of it, which is long enough. */
+static protocol_ms_t restart_ends_ms(const struct member_table *table, const struct entry *entry)
+{
+    bool is_restarting =
+        entry->record->value.restarting && entry_inquiry(entry)->accusers_count > 0;
+    return is_restarting ? entry->settled_ms + table->timing.restart_hold_ms : 0;
+}
+
 /* Makes a dead member evictable (proto/gossip.md 7.1). */
 void dead_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, inquiry->slot);
     protocol_ms_t blocked_until_ms = guard_blocks_until(table);
+    if (blocked_until_ms <= table->now_ms)
+        blocked_until_ms = restart_ends_ms(table, entry);
     if (blocked_until_ms > table->now_ms) {
         inquiry_due(table, inquiry, blocked_until_ms);
         return;

@@ -15,6 +15,7 @@ struct member_timing member_timing_lan(void)
         .suspicion_max_factor = 6,
         .evict_hold_ms = 1000,
         .refused_hold_ms = 2000,
+        .restart_hold_ms = 10 * SECONDS_MS,
         .unknown_max_ms = 30 * SECONDS_MS,
         .seed_retry_ms = 1 * SECONDS_MS,
         .heal_interval_ms = 5 * SECONDS_MS,
@@ -36,6 +37,7 @@ struct member_timing member_timing_wan(void)
     timing.suspicion_step_ms = 1500;
     timing.evict_hold_ms = 6000;
     timing.refused_hold_ms = 6000;
+    timing.restart_hold_ms = 15 * SECONDS_MS;
     timing.unknown_max_ms = 120 * SECONDS_MS;
     timing.seed_retry_ms = 2 * SECONDS_MS;
     timing.push_pull_min_ms = 4 * SECONDS_MS;

@@ -402,6 +402,10 @@ static void report_to_membership(struct core *core, const struct event *event)
     case EVENT_NODE_METADATA:
         swim_set_metadata(core, event->payload);
         return;
+    case EVENT_EXIT:
+        if (!core->leaving) /* Otherwise its pods are stopping, and must be replaced. */
+            member_announce_restart(core->members, core->now, &core->member_output);
+        return;
     default:
         UNREACHABLE();
     }
@@ -467,6 +471,7 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_MOVED:
     case EVENT_POD_SUBNET:
     case EVENT_NODE_METADATA:
+    case EVENT_EXIT:
         report_to_membership(core, event);
         return;
     case EVENT_REQUEST:

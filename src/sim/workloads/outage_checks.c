@@ -29,6 +29,8 @@ bool outage_stop_agent(struct sim *sim, struct sim_node *node)
     const bool is_released =
         node->incarnation == incarnation && core_volumes_release(node->core) == CORE_RELEASE_DONE;
     (void)replicas_run_for(sim, GOSSIP_MS);
+    if (node->incarnation == incarnation)
+        node_step(sim, node, &(struct event){.kind = EVENT_EXIT});
     node_kill_agent(sim, node);
     return is_released;
 }

@@ -465,6 +465,13 @@ void cluster_leave(struct cluster *cluster, size_t host)
     settle(cluster, host);
 }
 
+void cluster_announce_restart(struct cluster *cluster, size_t host)
+{
+    member_announce_restart(cluster->hosts[host].table, cluster_instant(cluster),
+                            &cluster->hosts[host].output);
+    settle(cluster, host);
+}
+
 void cluster_block(struct cluster *cluster, size_t from, size_t to, bool blocked)
 {
     cluster->blocked[from][to] = blocked;

@@ -126,6 +126,7 @@ void cluster_stop(struct cluster *cluster, size_t host); /* SIGSTOP */
 void cluster_resume(struct cluster *cluster,
                     size_t host); /* SIGCONT. Timers run first, then the queued packets. */
 void cluster_leave(struct cluster *cluster, size_t host);
+void cluster_announce_restart(struct cluster *cluster, size_t host);
 /* One direction only. */
 void cluster_block(struct cluster *cluster, size_t from, size_t to, bool blocked);
 /* Closes the host's watch connection, although the watched process is still running. */

@@ -155,6 +155,49 @@ START_TEST(test_death_with_refused_connections)
 }
 END_TEST
 
+static const struct {
+    size_t members;
+    uint32_t loss_ppm;
+    bool is_silent; /* The next agent has opened its port already, or a firewall drops ICMP. */
+} restarts[] = {{2, 0, false}, {5, 0, false}, {5, 0, true}, {5, 100000, false}, {24, 0, false}};
+
+static void restart_begin(struct cluster *cluster, size_t host)
+{
+    cluster_clear_changes(cluster);
+    cluster_announce_restart(cluster, host);
+    cluster_kill_process(cluster, host);
+    cluster_run(cluster, 9500);
+    for (size_t i = 0; i < cluster->hosts_count; i++)
+        ck_assert_msg(cluster->hosts[i].evictable_ms[host] == NEVER_MS, "%zu did not wait", i);
+    ck_assert_uint_ne(cluster_wait_status_everywhere(cluster, host, MEMBER_DEAD, 1), NEVER_MS);
+}
+
+START_TEST(test_an_announced_restart_delays_eviction_for_one_generation)
+{
+    enum { VICTIM = 1 };
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct cluster *cluster = cluster_of_joined(restarts[_i].members, seed);
+        cluster->watches = true;
+        cluster_run(cluster, 2000);
+        cluster->loss_ppm = restarts[_i].loss_ppm;
+        cluster->hosts[VICTIM].mute_errors = restarts[_i].is_silent;
+        restart_begin(cluster, VICTIM);
+        cluster_start(cluster, VICTIM);
+        ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
+
+        cluster_clear_changes(cluster);
+        cluster_kill_process(cluster, VICTIM); /* A crash of the next generation. */
+        ck_assert_uint_ne(cluster_wait_evictable_everywhere(cluster, VICTIM, 4000), NEVER_MS);
+        cluster_start(cluster, VICTIM);
+        ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
+
+        restart_begin(cluster, VICTIM); /* No agent follows. */
+        ck_assert_uint_ne(cluster_wait_evictable_everywhere(cluster, VICTIM, 4000), NEVER_MS);
+        cluster_free(cluster);
+    }
+}
+END_TEST
+
 /* Returns the time from the first probe of a recently suspected member until it is suspected
  * again. */
 static uint64_t second_suspicion_ms(uint64_t seed)
@@ -202,6 +245,8 @@ int main(void)
     tcase_add_test(tcase, test_silent_death_of_one_of_five_at_ten_percent_loss);
     tcase_add_test(tcase, test_silent_death_in_other_sizes);
     tcase_add_test(tcase, test_death_with_refused_connections);
+    tcase_add_loop_test(tcase, test_an_announced_restart_delays_eviction_for_one_generation, 0,
+                        sizeof(restarts) / sizeof(restarts[0]));
     tcase_add_test(tcase, test_a_round_is_not_skipped_after_a_failed_probe);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");

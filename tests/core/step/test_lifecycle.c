@@ -782,6 +782,23 @@ START_TEST(a_shutdown_moves_the_pods_and_keeps_the_member)
 }
 END_TEST
 
+/* The agent exits with its pods running (0), or during a shutdown that stops them (1). */
+START_TEST(peers_wait_only_for_an_agent_that_leaves_its_pods_running)
+{
+    const size_t peer = start_with_pods(2), other = 1 - peer;
+    c.pods_linger = true;
+    if (_i == 1)
+        cluster_step(&c, peer, &(struct event){.kind = EVENT_SHUTDOWN});
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_EXIT});
+    cluster_kill(&c, peer);
+    cluster_run(&c, 8000);
+    ck_assert_int_eq(c.peers[other].pods_count == 2, _i == 1);
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(c.peers[other].pods_count, 2);
+    cluster_fini(&c);
+}
+END_TEST
+
 /* The node is alone (0), has a peer (1), or cannot reach its peer (2). */
 START_TEST(a_shutdown_waits_for_the_grace_period_but_not_forever)
 {
@@ -832,6 +849,7 @@ int main(void)
     tcase_add_test(tcase, new_seeds_and_duplicate_identities_are_handled);
     tcase_add_test(tcase, an_address_change_is_announced);
     tcase_add_test(tcase, a_shutdown_moves_the_pods_and_keeps_the_member);
+    tcase_add_loop_test(tcase, peers_wait_only_for_an_agent_that_leaves_its_pods_running, 0, 2);
     tcase_add_loop_test(tcase, a_shutdown_waits_for_the_grace_period_but_not_forever, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

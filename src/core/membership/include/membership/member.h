@@ -130,6 +130,10 @@ boot_ms_t member_deadline(const struct member_table *table);
 /* Announces to several peers, three times, that this node is leaving. `MEMBER_LEAVE_DONE`
  * follows. */
 void member_leave(struct member_table *table, struct instant now, struct member_output *output);
+/* Tells several peers, once, that this process is about to exit and leaves its pods running, so
+ * that they wait `restart_hold_ms` for the next one. Does nothing after `member_leave`. */
+void member_announce_restart(struct member_table *table, struct instant now,
+                             struct member_output *output);
 /* Updates this node's labels, taints, capacity, cordon, zone or address, raises its incarnation,
  * and broadcasts the record. The node ID must not change. The generation, incarnation, status and
  * signature in `record` are ignored. */

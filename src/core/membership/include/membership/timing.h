@@ -18,6 +18,8 @@ struct member_timing {
     uint32_t evict_hold_ms; /* Minimum time from the first missed ping to eviction. */
     /* Replaces `evict_hold_ms` if the host is up but the agent's port is closed. */
     uint32_t refused_hold_ms;
+    /* Minimum time from death to eviction for a member that has announced a restart. */
+    uint32_t restart_hold_ms;
     /* How long this node tries to reach a member of unknown status before declaring it dead. */
     uint32_t unknown_max_ms;
     uint32_t seed_retry_ms;    /* Interval between join attempts while alone. */
