@@ -3,9 +3,12 @@
 #include <string.h>
 
 #include "api/ingress.h"
+#include "base/memory_auto.h"
 #include "lookup/lookup.h"
 #include "model/decode/gateway.h"
 #include "model/decode/workload.h"
+#include "model/object/annotation.h"
+#include "model/validation/canonical.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
 #include "shoal/gateways.h"
@@ -58,14 +61,27 @@ static void check_gateway_object(struct write_check *check)
     (void)core_gateway_allows(check->core, check->key, check->body, &check->reason);
 }
 
+static void note_catch_all(const struct services *services, enum model_gateway_kind kind,
+                           const char *namespace_name, json_t *json)
+{
+    size_t size_bytes;
+    (void)json_object_del(json_object_get(json_object_get(json, "metadata"), "annotations"),
+                          MODEL_ANNOTATION_CATCH_ALL_OWNER);
+    MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
+    const char *owner = services_catch_all_rival(services, kind, namespace_name,
+                                                 (struct bytes){(const uint8_t *)body, size_bytes});
+    if (owner != NULL)
+        model_annotate(json, MODEL_ANNOTATION_CATCH_ALL_OWNER, json_string(owner));
+}
+
 void exposure_note_catch_all(struct api_request *request, const struct resource_path *path,
                              json_t *json)
 {
     for (enum model_gateway_kind kind = 0; kind < MODEL_GATEWAY_KINDS_COUNT; kind++)
         if ((kind == MODEL_GATEWAY || model_gateway_kinds[kind].is_route) &&
             strcmp(path->kind->key_type, model_gateway_kinds[kind].info.key_type) == 0)
-            services_note_catch_all(core_services(request->api->host.core), kind,
-                                    path->namespace_name, json);
+            note_catch_all(core_services(request->api->host.core), kind, path->namespace_name,
+                           json);
 }
 
 /* ---- LoadBalancer Services */

@@ -3,10 +3,7 @@
  * itself can therefore add a claim, and that write is checked here. */
 #include <string.h>
 
-#include "base/memory_auto.h"
 #include "base/minmax.h"
-#include "model/object/annotation.h"
-#include "model/validation/canonical.h"
 #include "service/refresh.h"
 #include "services_internal.h"
 
@@ -121,24 +118,17 @@ static bool is_rival_half(const struct model_gateway_object *spec, const char *o
     return is_rival;
 }
 
-void services_note_catch_all(const struct services *services, enum model_gateway_kind kind,
-                             const char *namespace_name, json_t *object)
+const char *services_catch_all_rival(const struct services *services, enum model_gateway_kind kind,
+                                     const char *namespace_name, struct bytes body)
 {
     const struct host_owner *owner = ingress_table_receiver(&services->ingresses, "");
-    json_t *metadata = json_object_get(object, "metadata");
     struct model_gateway_object spec;
-    size_t size_bytes;
-    (void)json_object_del(json_object_get(metadata, "annotations"),
-                          MODEL_ANNOTATION_CATCH_ALL_OWNER);
     if (owner == NULL)
-        return;
-    MEM_AUTO char *body = model_dump_generated(object, &size_bytes);
-    model_gateway_decode(kind, namespace_name, (struct bytes){(const uint8_t *)body, size_bytes},
-                         &spec);
-    if (is_rival_half(&spec, owner->namespace_name))
-        model_annotate(object, MODEL_ANNOTATION_CATCH_ALL_OWNER,
-                       json_string(owner->namespace_name));
+        return NULL;
+    model_gateway_decode(kind, namespace_name, body, &spec);
+    const bool is_rival = is_rival_half(&spec, owner->namespace_name);
     model_gateway_fini(&spec);
+    return is_rival ? owner->namespace_name : NULL;
 }
 
 /* `stored` is NULL for a new object. */

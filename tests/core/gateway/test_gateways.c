@@ -13,7 +13,8 @@
 #include "model/encoding/json_slice.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/load.h"
-#include "model/object/status_register.h"
+#include "model/object/annotation.h"
+
 #include "model/validation/canonical.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
@@ -82,7 +83,13 @@ static char *as_admitted(const char *name, const char *spec)
     const enum model_gateway_kind kind = model_gateway_kind_of(key_of(name));
     json_auto_t *object = json_pack("{s:{}, s:o}", "metadata", "spec", parse_yaml(spec));
     (void)sscanf(name, "%*s %63[^/]", namespace_name);
-    services_note_catch_all(core_services(c.peers[via].core), kind, namespace_name, object);
+    char *body = model_dump_generated(object, &size_bytes);
+    const char *owner = services_catch_all_rival(core_services(c.peers[via].core), kind,
+                                                 namespace_name, bytes_of_string(body));
+    if (owner == NULL)
+        return body;
+    mem_free(body);
+    model_annotate(object, MODEL_ANNOTATION_CATCH_ALL_OWNER, json_string(owner));
     return model_dump_generated(object, &size_bytes);
 }
 

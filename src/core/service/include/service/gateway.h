@@ -36,9 +36,10 @@ struct gateway_report {
  * the Service table. `services_each_changed_ingress` visits the key when it changes. O(log n). */
 const struct gateway_report *services_gateway_report(const struct services *services,
                                                      const char *key);
-/* Sets or removes MODEL_ANNOTATION_CATCH_ALL_OWNER in an object that is about to be written. */
-void services_note_catch_all(const struct services *services, enum model_gateway_kind kind,
-                             const char *namespace_name, json_t *object);
+/* Returns the value of MODEL_ANNOTATION_CATCH_ALL_OWNER for an object that is about to be written,
+ * or NULL if it needs none. Valid until the next step. */
+const char *services_catch_all_rival(const struct services *services, enum model_gateway_kind kind,
+                                     const char *namespace_name, struct bytes body);
 /* Returns true if Shoal serves any Ingress or Gateway. O(1). */
 bool services_have_routes(const struct services *services);
 
