@@ -283,7 +283,7 @@ case_a_restart_of_agents_fails_no_connection() {
     for name in "$holder" "$other"; do
         machine_signal "$name" agent TERM
         expect_soon 10 "the agent has ended" eval '! machine_spawned "$name" agent'
-        sleep 3
+        sleep 3 # Longer than peers wait for an agent that has crashed.
         cluster_agent_start "$name"
     done
     expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
