@@ -143,7 +143,7 @@ enum event_kind {
     EVENT_EVICTION, /* A client's `eviction` was allowed (shoal/evictions.h). */
     EVENT_ALERTS,   /* `alerts` is the result of a scan or request (alerts/alerts.h). */
     EVENT_ACME,     /* `acme` is the result of an EFFECT_ACME_CALL (acme/call.h). */
-    EVENT_EXIT,     /* The agent exits after this step, on request. Its pods keep running. */
+    EVENT_EXIT,     /* The agent is about to exit, on request. Its pods keep running. */
 };
 
 /* The runtime's report on one pod. `state` is starting, running, waiting, stopping, succeeded,

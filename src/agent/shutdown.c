@@ -8,6 +8,7 @@
 #include "shoal/shutdown.h"
 #include "shoal/volume_replicas.h"
 #include "state/step.h"
+#include "transport/net.h"
 
 #define SHUTDOWN_CHECK_MS 50
 /* Time for gossip to tell the peers that the last pod or lease is gone, and for the shim to lift
@@ -19,12 +20,20 @@ static void on_shutdown_announced(uv_timer_t *timer)
     agent_stop(timer->data);
 }
 
-/* Datagrams are sent during the step, so the announcement does not delay the exit. */
+/* Datagrams are sent during the step. A record that is too large for one delays the exit, because
+ * its connections have yet to open. */
 static void exit_leaving_pods(struct agent *agent)
 {
-    if (agent->core != NULL && !agent->closing)
-        agent_step(agent, &(struct event){.kind = EVENT_EXIT});
-    agent_stop(agent);
+    if (agent->core == NULL || agent->closing) {
+        agent_stop(agent);
+        return;
+    }
+    const uint32_t connections_count = net_stats(agent->net)->connections_count;
+    agent_step(agent, &(struct event){.kind = EVENT_EXIT});
+    if (net_stats(agent->net)->connections_count > connections_count)
+        (void)uv_timer_start(&agent->shutdown_timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
+    else
+        agent_stop(agent);
 }
 
 static void on_release_announced(uv_timer_t *timer)

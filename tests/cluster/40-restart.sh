@@ -80,6 +80,24 @@ case_all_agents_restarted_change_nothing() {
     then_deleted web
 }
 
+# The labels make the node's record too large for a datagram.
+case_a_node_with_many_labels_announces_its_restart() {
+    local before
+    given_cluster
+    machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
+    await_spread m1 10
+    before=$(pods m1 '.items[].metadata.name')
+    machine_exec m1 shoal label node m2 example.com/a-feature-of-this-node-{10..49}=true
+    sleep 12 # Idle connections between nodes close after 10 seconds.
+    machine_signal m2 agent TERM
+    expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
+    sleep 4
+    expect_equal "the pods" "$before" "$(pods m1 '.items[].metadata.name')"
+    cluster_agent_start m2
+    machine_exec m2 shoal label node m2 example.com/a-feature-of-this-node-{10..49}-
+    then_deleted web
+}
+
 case_a_single_node_starts_its_pods_right_after_a_power_cut() {
     given_disposable_cluster
     machine_agent_start m6
