@@ -500,6 +500,19 @@ START_TEST(a_deletion_waits_for_an_agent_that_restarts)
 }
 END_TEST
 
+/* The pod is no longer listed, but would be again if its node returned. */
+START_TEST(a_deletion_fails_if_the_node_is_lost_first)
+{
+    struct pods pods = {.count = 0};
+    size_t host;
+    const size_t via = run_web(&pods, &host);
+    for (size_t i = 1; i < 3; i++)
+        cluster_cut(&c, host, (host + i) % 3, true);
+    ck_assert_int_eq(await_reply(delete_pod(via, pods.keys[0], 0), 10000), ERROR_UNAVAILABLE);
+    cluster_fini(&c);
+}
+END_TEST
+
 /* ---- message tracing */
 
 START_TEST(messages_are_traced_only_while_watched)
@@ -836,6 +849,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_deletion_is_shown_before_its_reply, 0, 2);
     tcase_add_test(tcase, a_forced_deletion_waits_only_briefly_for_a_pod_that_hangs);
     tcase_add_test(tcase, a_deletion_waits_for_an_agent_that_restarts);
+    tcase_add_test(tcase, a_deletion_fails_if_the_node_is_lost_first);
     tcase_add_loop_test(tcase, a_deletion_that_does_not_reach_the_node_is_repeated_or_fails, 0, 2);
     tcase_add_test(tcase, a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk);
     tcase_add_test(tcase, messages_are_traced_only_while_watched);

@@ -111,7 +111,11 @@ static bool pod_deletion_advance(struct core *core, struct pod_deletion *deletio
     /* The pod's node has failed meanwhile, and its slot now waits for it. */
     const bool is_awaited =
         !deletion->has_object && store_assignment_is_awaited(core->store, pod->node, pod->pod_uid);
-    if (is_unconfirmed || (is_awaited && !request_evict_awaited(core, pod)))
+    /* Otherwise the pod is replaced, but may keep its slot if that node returns. */
+    const bool may_return =
+        !member_is_live(core->members, pod->node) &&
+        may_be_lost(deletion, store_assignment(core->store, pod->node, pod->pod_uid));
+    if (is_unconfirmed || (is_awaited ? !request_evict_awaited(core, pod) : may_return))
         effects_reply(core->effects, deletion->request.id, ERROR_UNAVAILABLE,
                       (struct bytes){.data = NULL}, "%s",
                       "the pod's node has not confirmed the deletion; see shoal status");
