@@ -91,7 +91,7 @@ case_a_node_with_many_labels_announces_its_restart() {
     sleep 12 # Idle connections between nodes close after 10 seconds.
     machine_signal m2 agent TERM
     expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
-    sleep 4
+    sleep 4 # Longer than peers wait for an agent that has crashed.
     expect_equal "the pods" "$before" "$(pods m1 '.items[].metadata.name')"
     cluster_agent_start m2
     machine_exec m2 shoal label node m2 example.com/a-feature-of-this-node-{10..49}-
