@@ -5,7 +5,6 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "control_internal.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
@@ -80,18 +79,27 @@ const struct store_object *adopted_object(const struct store *store, const char 
     return object;
 }
 
-static json_t *template_of(struct bytes body)
+static struct bytes template_member(struct bytes body, const char *key)
 {
-    json_t *object = model_body_parse(body), *template = model_revision_template(object);
-    json_decref(object);
-    return template;
+    return slice_member(slice_from_member(slice_from_member(body, "spec"), "template"), key);
 }
 
+static json_t *unhashed_metadata(struct bytes body)
+{
+    json_t *metadata = slice_parse(template_member(body, "metadata"));
+    (void)json_object_del(json_object_get(metadata, "labels"),
+                          model_kind_replicaset.revision_label);
+    return metadata;
+}
+
+/* Each count asks this of every adopted ReplicaSet, so the pod specs are not parsed. */
 bool adopted_is_current(const struct store *store, const char *parent_key, struct bytes set)
 {
     const struct store_object *parent = store_object(store, parent_key);
-    json_auto_t *wanted = parent != NULL ? template_of(parent->body) : NULL,
-                *given = template_of(set);
+    if (parent == NULL ||
+        !slice_equal(template_member(parent->body, "spec"), template_member(set, "spec")))
+        return false;
+    json_auto_t *wanted = unhashed_metadata(parent->body), *given = unhashed_metadata(set);
     return json_equal(wanted, given);
 }
 
