@@ -78,7 +78,8 @@ class Test:
         return f"{site.kind.url}/{json.loads(text)['metadata']['name']}", text
 
     def delete(self, url):
-        if '"finalizers"' in self.cluster.call("DELETE", url)[1]:
+        """Deletes as kubectl does. By default, a Job or a ReplicationController would leave its pods."""
+        if '"finalizers"' in self.cluster.call("DELETE", url + "?propagationPolicy=Background")[1]:
             self.cluster.patch(url, "merge-patch+json", {"metadata": {"finalizers": None}})
             if url.rpartition("/")[0] == "/api/v1/namespaces":
                 self.cluster.call("PUT", url + "/finalize", {})
