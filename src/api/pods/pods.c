@@ -274,6 +274,16 @@ static void complete_metadata(const struct pod_parts *parts, const struct wire_a
                                                 : revision));
 }
 
+static json_t *from_object(const struct pod_listing *listing, const struct core_object *object)
+{
+    json_auto_t *outline = listing->cursor != NULL && listing->cursor->takes_outline
+                               ? model_outline_parse(object->body)
+                               : NULL;
+    return json_is_object(outline)
+               ? present_parsed(listing->api, object, &model_kind_pod, json_incref(outline))
+               : present_object(listing->api, object, &model_kind_pod);
+}
+
 /* Builds every pod. Implements `core_pod_render`. */
 static json_t *build(void *context, const struct wire_assignment *state, const char *node_name)
 {
@@ -286,7 +296,7 @@ static json_t *build(void *context, const struct wire_assignment *state, const c
         advanced.ready = false;
         state = &advanced;
     }
-    json_t *pod = parts->object != NULL ? present_object(api, parts->object, &model_kind_pod)
+    json_t *pod = parts->object != NULL ? from_object(parts->listing, parts->object)
                                         : from_template(parts->listing, state, parts->workload);
     json_t *spec = json_object_get(pod, "spec");
     if (node_name[0] == '\0' && state->node != 0)
@@ -332,12 +342,18 @@ static json_t *present(struct pod_listing *listing, const struct wire_assignment
                                 : build(&parts, assignment, "");
 }
 
+static json_t *present_stored(struct pod_listing *listing, const struct core_object *object)
+{
+    struct core *core = listing->api->host.core;
+    struct pod_parts parts = {.listing = listing, .object = object};
+    if (model_pod_is_mirror(object->body))
+        parts.shared_phase = core_pod_phase(core, object->key, object->uid);
+    return core_pod_state(core, object->uid, NULL, build, &parts);
+}
+
 json_t *pods_present_object(struct api *api, const struct core_object *object)
 {
-    struct pod_parts parts = {.listing = &(struct pod_listing){.api = api}, .object = object};
-    if (model_pod_is_mirror(object->body))
-        parts.shared_phase = core_pod_phase(api->host.core, object->key, object->uid);
-    return core_pod_state(api->host.core, object->uid, NULL, build, &parts);
+    return present_stored(&(struct pod_listing){.api = api}, object);
 }
 
 json_t *pods_present(struct api *api, const struct wire_assignment *assignment)
@@ -400,12 +416,13 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
 
 /* Returns NULL for a mirror whose pod is gone or on an unreachable node, unless a finalizer keeps
  * it. */
-static json_t *present_pending(struct api *api, const struct core_object *object)
+static json_t *present_pending(struct pod_listing *listing, const struct core_object *object)
 {
-    if (model_pod_is_mirror(object->body) && !core_pod_is_pending(api->host.core, object->uid) &&
+    if (model_pod_is_mirror(object->body) &&
+        !core_pod_is_pending(listing->api->host.core, object->uid) &&
         !model_deletion_of(object->body).has_finalizers)
         return NULL;
-    return pods_present_object(api, object);
+    return present_stored(listing, object);
 }
 
 bool pods_is_assigned(struct api *api, const struct core_object *object)
@@ -427,7 +444,9 @@ bool pods_is_assigned(struct api *api, const struct core_object *object)
 
 json_t *pods_present_unassigned(struct api *api, const struct core_object *object)
 {
-    return pods_is_assigned(api, object) ? NULL : present_pending(api, object);
+    return pods_is_assigned(api, object)
+               ? NULL
+               : present_pending(&(struct pod_listing){.api = api}, object);
 }
 
 static bool add_pending(void *context, const struct core_object *object)
@@ -435,8 +454,8 @@ static bool add_pending(void *context, const struct core_object *object)
     struct pod_listing *listing = context;
     struct core_object pod = *object;
     json_t *item = pod_text_of_pending(listing->api, listing->cursor, &pod);
-    if (item == NULL)
-        item = pods_present_unassigned(listing->api, &pod);
+    if (item == NULL && !pods_is_assigned(listing->api, &pod))
+        item = present_pending(listing, &pod);
     if (listing->add(listing->context, item))
         (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", pod.key);
     else
@@ -481,6 +500,6 @@ json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
     if (pods_assignment(api, namespace_name, name, &assignment))
         return early_pods_contain(api, &assignment) ? NULL : pods_present(api, &assignment);
     return lookup_object(api->host.core, &model_kind_pod, namespace_name, name, &object)
-               ? present_pending(api, &object)
+               ? present_pending(&(struct pod_listing){.api = api}, &object)
                : NULL;
 }

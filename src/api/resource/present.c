@@ -94,8 +94,13 @@ static uint64_t shown_generation(const struct core_object *object,
 json_t *present_object(struct api *api, const struct core_object *object,
                        const struct model_kind_info *kind)
 {
+    return present_parsed(api, object, kind, present_body(api, object));
+}
+
+json_t *present_parsed(struct api *api, const struct core_object *object,
+                       const struct model_kind_info *kind, json_t *json)
+{
     char uid[MODEL_UID_TEXT_BYTES];
-    json_t *json = present_body(api, object);
     json_t *metadata = json_object_get(json, "metadata");
     if (metadata == NULL) {
         metadata = json_object();

@@ -119,6 +119,9 @@ void list_token_write(uint64_t revision, const struct list_cursor *cursor, struc
 /* ---- present.c */
 json_t *present_object(struct api *api, const struct core_object *object,
                        const struct model_kind_info *kind);
+/* Like `present_object`, but completes and returns `json`, a JSON object with the parsed body. */
+json_t *present_parsed(struct api *api, const struct core_object *object,
+                       const struct model_kind_info *kind, json_t *json);
 /* Adds the findings of the kind's `diagnose` hook to `item`, if the client asked for them. Takes
  * ownership of `item`, which may be shared. */
 json_t *present_diagnostics(struct api_request *request, const struct model_kind_info *kind,

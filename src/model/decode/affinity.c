@@ -213,7 +213,7 @@ struct model_pairs model_labels_decode(struct bytes canonical, void **ret_memory
 {
     struct model_decoder decoder = {.invalid_field = ""};
     model_json_prepare();
-    json_auto_t *json = model_body_parse(canonical);
+    json_auto_t *json = model_outline_parse(canonical);
     const struct model_pairs labels =
         model_decode_pairs(&decoder, json_object_get(json, "metadata"), "labels");
     *ret_memory = decoder.arena.chunks;

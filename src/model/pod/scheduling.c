@@ -5,7 +5,7 @@
 
 enum model_pod_hold model_pod_hold_of(struct bytes pod)
 {
-    const struct bytes spec = slice_member(pod, "spec");
+    const struct bytes spec = slice_from_member(pod, "spec");
     if (slice_member(spec, "schedulingGates").size_bytes > 0)
         return MODEL_HOLD_GATES;
     return slice_member(spec, "schedulerName").size_bytes > 0 &&
