@@ -107,6 +107,28 @@ def crowds():
         1, affinity={"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term] * 32}})
 
 
+def select_large_objects(cluster, pause_s, count):
+    """A budget or an owner that selects many objects needs their labels, but not their specs."""
+    large = workload(0, {"args": [""] * 30000}, nodeName="nowhere")["spec"]
+    pods, sets = "/api/v1/namespaces/default/pods", DEPLOYMENTS.replace("deployments", "replicasets")
+    budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+    for cluster.doing, url, spec, selector_url, selector in [
+        ("a budget of large Pods", pods, large["template"]["spec"], budgets, {"spec": {"selector": large["selector"]}}),
+        ("a ReplicaSet beside large Pods", pods, large["template"]["spec"], sets, {"spec": {
+            "replicas": 0, "selector": {"matchLabels": {"app": "other"}}, "template": {**template(), "metadata": {"labels": {"app": "other"}}}}}),
+        ("a Deployment of large ReplicaSets", sets, large, DEPLOYMENTS, workload(0)),
+    ]:
+        objects = [(url, f"large-{number}", {"spec": spec}) for number in range(count if url == pods else count // 8)]
+        for at, name, body in [*objects, (selector_url, "selector", selector)]:
+            status, text = cluster.call("POST", at, {"metadata": {"name": name, "labels": LABELS}, **body})
+            if status != 201:
+                cluster.fail(f"{status}: {text[:300]}")
+        time.sleep(pause_s)
+        for at, name, _ in [(selector_url, "selector", selector), *objects]:
+            cluster.call("DELETE", f"{at}/{name}")
+        cluster.check()
+
+
 def run(cluster, pause_s, crowd_size):
     target = DEPLOYMENTS + "/amplifier"
     cluster.call("POST", DEPLOYMENTS, {"metadata": {"name": "amplifier"}, **workload(0, {"env": variables(1500)})})
@@ -132,3 +154,4 @@ def run(cluster, pause_s, crowd_size):
             time.sleep(pause_s)
         cluster.call("DELETE", DEPLOYMENTS + "?labelSelector=app%3Damplifier")
         cluster.check()
+    select_large_objects(cluster, pause_s, crowd_size)
