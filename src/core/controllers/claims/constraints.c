@@ -233,15 +233,24 @@ static void note_siblings(const struct control_view *view, const struct siblings
     note_leader(view, siblings, place);
 }
 
+/* The list is sorted. */
+static bool repeats_claim(const struct model_workload *spec, size_t index)
+{
+    return index > 0 && spec->claims[index].per_slot == spec->claims[index - 1].per_slot &&
+           strcmp(spec->claims[index].name, spec->claims[index - 1].name) == 0;
+}
+
 /* The annotations only choose a node, so they do not apply to a pod that has data on one. The first
  * unbound PVC that has one decides, which bounds the work. */
 static void note_unplaced(const struct control_view *view, const struct model_workload *spec,
                           uint32_t ordinal, struct volume_constraints *place)
 {
     for (size_t i = 0; i < spec->claims_count && !place->nowhere && place->node == 0; i++) {
-        const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
+        const struct store_object *pvc =
+            repeats_claim(spec, i) ? NULL : volumes_pvc(view, spec, i, ordinal);
         struct model_binding binding;
         struct siblings siblings;
+        place->read_bytes += pvc != NULL ? BINDING_BYTES : 0;
         if (pvc == NULL || volumes_binding(view, pvc, &binding) ||
             driver_volume_of(view->store, pvc) != NULL || note_selected(view, pvc, place))
             continue;
@@ -260,9 +269,8 @@ void volume_constraints(const struct control_view *view, const struct model_work
     for (size_t i = 0; i < spec->claims_count && !ret_place->nowhere; i++) {
         struct model_binding binding;
         struct model_key key = {.name = ""};
-        if (i > 0 && spec->claims[i].per_slot == spec->claims[i - 1].per_slot &&
-            strcmp(spec->claims[i].name, spec->claims[i - 1].name) == 0)
-            continue; /* Skip a repeated PVC; the list is sorted. */
+        if (repeats_claim(spec, i))
+            continue;
         const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
         (void)model_claim_of_slot(spec, &spec->claims[i], ordinal, &key);
         if (pvc == NULL && view->is_plan && spec->claims[i].per_slot)
