@@ -14,7 +14,7 @@
 #include "model/encoding/yaml_reader.h"
 #include "model/load.h"
 #include "model/object/annotation.h"
-
+#include "model/object/status_register.h"
 #include "model/validation/canonical.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
