@@ -279,9 +279,9 @@ static json_t *from_object(const struct pod_listing *listing, const struct core_
     json_auto_t *outline = listing->cursor != NULL && listing->cursor->takes_outline
                                ? model_outline_parse(object->body)
                                : NULL;
-    return json_is_object(outline)
-               ? present_parsed(listing->api, object, &model_kind_pod, json_incref(outline))
-               : present_object(listing->api, object, &model_kind_pod);
+    json_t *body =
+        json_is_object(outline) ? json_incref(outline) : present_body(listing->api, object);
+    return present_parsed(listing->api, object, &model_kind_pod, body);
 }
 
 /* Builds every pod. Implements `core_pod_render`. */
