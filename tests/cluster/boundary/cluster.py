@@ -101,6 +101,11 @@ class Cluster:
     def send(self, client, method, path, body=None, headers=None):
         """Returns the status and the body of the response."""
         status, text = self.guarded(self.agents[0], lambda: client.call(method, path, body, headers))
+        for _ in range(10):  # an idle machine sends faster than a user may
+            if status != 429 or "too many requests" not in text:
+                break
+            time.sleep(0.5)
+            status, text = self.guarded(self.agents[0], lambda: client.call(method, path, body, headers))
         # If a controller deletes the object at the same moment, the agent may be unable to tell whose deletion won.
         if (method, status) == ("DELETE", 504) and client.call("GET", path)[0] == 404:
             return status, text
