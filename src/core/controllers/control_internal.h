@@ -211,6 +211,7 @@ struct control_workload {
     uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
     bool has_parent;
     uint8_t parent_uid[16]; /* The workload that adopted this one, or that runs a mirror's pod. */
+    struct adoptee adoptee; /* Valid if `spec_valid` is set. */
 };
 
 static inline bool workload_has_slot(const struct control_workload *workload, uint64_t ordinal)
@@ -584,6 +585,9 @@ bool tasks_take(const struct reconcile_context *ctx, char ret_key[static MODEL_K
 
 /* ---- state/workloads.c */
 struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16]);
+/* Returns the cost of parsing or writing a JSON document; see RUN_BYTES_MAX. That is its size,
+ * unless it consists of very short values, each of which needs an allocation. */
+size_t parse_cost_bytes(struct bytes body);
 /* Returns true, and reschedules the workload, if its slots have exceeded the work budget.
  * `run_bytes_before` is `control.run_bytes` at the start of the pass. */
 bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -151,7 +151,7 @@ json_t *model_owner_reference(const struct model_key *owner, const uint8_t uid[s
 void model_add_owner(struct bytes canonical, const struct model_key *owner,
                      const uint8_t uid[static 16], struct buf *ret_body)
 {
-    json_t *object = model_body_parse(canonical);
+    json_t *object = slice_parse_hollow(canonical, false);
     json_t *references = references_of(object);
     if (references == NULL) {
         references = model_json_require(json_array());
@@ -159,7 +159,7 @@ void model_add_owner(struct bytes canonical, const struct model_key *owner,
     }
     if (json_array_size(references) < MODEL_OWNERS_MAX)
         model_json_push(references, model_owner_reference(owner, uid));
-    model_json_dump_into(object, ret_body);
+    slice_dump_filled(object, canonical, ret_body);
 }
 
 void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body)

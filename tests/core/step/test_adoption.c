@@ -300,6 +300,60 @@ START_TEST(a_deployment_takes_a_replica_set_of_its_template_as_its_revision)
 }
 END_TEST
 
+#define UNLABELED(kind, name)                                                                      \
+    "{'apiVersion':'apps/v1','kind':'" kind "','metadata':{'name':'" name "'},'spec':{" THREE      \
+    "'selector':{'matchExpressions':[{'key':'x','operator':'DoesNotExist'}]},"                     \
+    "'template':{" SPEC("a:1") "}}}"
+
+START_TEST(a_template_without_metadata_is_current_too)
+{
+    put(REPLICASET, UNLABELED("ReplicaSet", "r"));
+    put(DEPLOYMENT, UNLABELED("Deployment", "w"));
+    EXPECT_PODS(3, 3);
+    ck_assert_int_eq(status_of(DEPLOYMENT, "updatedReplicas"), 3);
+}
+END_TEST
+
+/* Each has 90 KB, but takes as long to parse as a typical object of several times that size. */
+static void put_dense_replica_sets(size_t count)
+{
+    buf_auto_t args = BUF_INIT;
+    for (int i = 1; i < 30000; i++)
+        buf_append_text(&args, ",''");
+    for (size_t i = 0; i < count; i++) {
+        buf_auto_t key = BUF_INIT, manifest = BUF_INIT;
+        buf_printf(&key, "replicasets.apps/default/r%zu", i);
+        buf_printf(
+            &manifest,
+            NAMED("ReplicaSet", "r%zu", "'replicas':1,", "a:1','args':[''%s],'workingDir':'/"), i,
+            buf_text(&args));
+        put(buf_text(&key), buf_text(&manifest));
+    }
+}
+
+static bool count_adopted(void *context, const struct core_object *object)
+{
+    struct model_owner owner;
+    *(size_t *)context += model_controller_of(object->body, &owner);
+    return true;
+}
+
+START_TEST(large_replica_sets_are_adopted_and_scaled_down_over_several_steps)
+{
+    size_t adopted_count = 0;
+    put_dense_replica_sets(4);
+    submit(DEPLOYMENT, APPS("Deployment", "'replicas':1,", "a:2"));
+    for (int ms = 0; ms < 1000 && adopted_count == 0; ms++) {
+        core_each_object(c.peers[0].core, "replicasets.apps/default/r", count_adopted,
+                         &adopted_count);
+        cluster_run(&c, 1);
+    }
+    ck_assert_uint_eq(adopted_count, 1);
+    cluster_run(&c, 20000);
+    EXPECT_PODS(5, 1);
+}
+END_TEST
+
 START_TEST(a_cron_job_orphans_its_running_job)
 {
     put("cronjobs.batch/default/w",
@@ -361,6 +415,8 @@ int main(void)
     tcase_add_test(tcase, orphaned_pods_keep_their_claims_under_other_templates);
     tcase_add_loop_test(tcase, a_deployment_takes_a_replica_set_of_its_template_as_its_revision, 0,
                         2);
+    tcase_add_test(tcase, a_template_without_metadata_is_current_too);
+    tcase_add_test(tcase, large_replica_sets_are_adopted_and_scaled_down_over_several_steps);
     tcase_add_test(tcase, a_cron_job_orphans_its_running_job);
     tcase_add_test(tcase, gaps_between_slots_leave_no_room_beside_old_replicas);
     tcase_add_test(tcase, a_smaller_set_keeps_the_claim_of_a_pod_that_it_has_not_adopted);

@@ -76,7 +76,7 @@ void reviews_send(const struct reconcile_context *ctx, struct review *review,
 {
     review->ticket = ++ctx->control->tickets_count;
     review->expires_boot_ms = ctx->view->now.boot_ms + REVIEW_MS;
-    ctx->control->run_bytes += 2 * body.size_bytes;
+    ctx->control->run_bytes += 2 * parse_cost_bytes(body);
     effects_admit(ctx->output->effects, review->ticket, review->key, accounts[owner_kind->kind],
                   body, REVIEW_MS);
 }

@@ -105,7 +105,7 @@ void admission_mutate_spec(const struct reconcile_context *ctx, struct control_w
     find_representative(ctx->view->store, workload, &record);
     model_admitted_workload(body, workload->template_hash, model_admitted_template(record.workload),
                             &mutated);
-    ctx->control->run_bytes += 2 * mutated.size_bytes;
+    ctx->control->run_bytes += 2 * parse_cost_bytes(bytes_of_buf(&mutated));
     if (version_decode(bytes_of_buf(&mutated), 0, &version)) {
         model_workload_fini(workload->spec);
         *workload->spec = version.decoded;
@@ -193,7 +193,7 @@ bool admission_allows_pod(const struct reconcile_context *ctx, struct control_wo
         (ret_record->has_pod && pod_find(ctx->control, ret_record->pod_uid) != NULL))
         return false;
     const struct bytes body = ret_record->mutation != 0 ? ret_record->workload : version->body;
-    ctx->control->run_bytes += body.size_bytes;
+    ctx->control->run_bytes += parse_cost_bytes(body);
     return is_of_template(ret_record, body) &&
            version_decode(body, version->generation, ret_version);
 }
@@ -224,7 +224,7 @@ bool admission_slot_version(const struct reconcile_context *ctx,
     if (record.mutation == workload->admission->mutation)
         return false;
     const struct bytes body = record.mutation != 0 ? record.workload : object->body;
-    ctx->control->run_bytes += body.size_bytes;
+    ctx->control->run_bytes += parse_cost_bytes(body);
     return version_decode(body, workload->generation, ret_version);
 }
 

@@ -131,7 +131,7 @@ static void write_record(const struct reconcile_context *ctx, const struct store
     struct control_write write = {.key = model_pod_record_key(object->uid, key),
                                   .body = bytes_of_buf(&body)};
     object_derive_uid(object->uid, key, store_last_deletion(ctx->view->store, key), write.uid);
-    ctx->control->run_bytes += body.size_bytes;
+    ctx->control->run_bytes += parse_cost_bytes(bytes_of_buf(&body));
     (void)ctx->output->write_object(ctx->output->context, &write);
 }
 

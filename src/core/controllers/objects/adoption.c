@@ -66,7 +66,8 @@ static void consider(struct pass *pass, const char *parent_key, const char *chil
     struct model_key key;
     if (parent == NULL || child == NULL || !model_key_parse(parent_key, &key))
         return;
-    bool is_owned = adopted_object(store, parent_key, parent->uid, child_key) != NULL;
+    bool is_owned =
+        adopted_object(pass->view->control, store, parent_key, parent->uid, child_key) != NULL;
     if ((!is_owned && !adopted_is_free(pass->view->control, store, child)) ||
         is_owned == adopted_matches(parent_key, parent->body, child) ||
         model_deletion_of(parent->body).marked || model_deletion_of(child->body).marked ||
@@ -134,9 +135,10 @@ static void scale_sets_down(const struct pass *pass, const char *key, const stru
     uint32_t spared = workload->pods.available - workload->adopted.old_available + unavailable;
     uint32_t needed = spec->replicas > spared ? spec->replicas - spared : 0;
     uint32_t wanted = spec->replicas;
-    for (size_t i = 0; i < owned->count && !spec->paused; i++) {
+    for (size_t i = 0; i < owned->count && !spec->paused && !object_writer_is_spent(pass->writer);
+         i++) {
         const struct store_object *set =
-            adopted_object(pass->view->store, key, pass->uid, owned->items[i]);
+            adopted_object(pass->view->control, pass->view->store, key, pass->uid, owned->items[i]);
         if (set == NULL)
             continue;
         uint32_t *left = adopted_is_current(pass->view->store, key, set->body) ? &wanted : &needed;
@@ -240,8 +242,8 @@ static void count_pod(void *context, const char *key)
 {
     struct census *census = context;
     const struct object_view *view = census->view;
-    const struct store_object *pod =
-        adopted_object(view->store, census->revision->key, census->revision->uid, key);
+    const struct store_object *pod = adopted_object(
+        view->control, view->store, census->revision->key, census->revision->uid, key);
     if (pod == NULL || adopted_pod_state(view->control, view->store, pod) == ADOPTED_POD_FINISHED)
         return;
     json_auto_t *spec = slice_parse(slice_member(pod->body, "spec"));
@@ -274,7 +276,7 @@ static void revive_revisions(const struct object_view *view, const struct object
     (void)snprintf(key, sizeof(key), "%s", view->object->key);
     for (size_t i = 0; i < owned->count; i++)
         total += replicas_of(view, owned->items[i]);
-    for (size_t i = 0; i < owned->count; i++) {
+    for (size_t i = 0; i < owned->count && !object_writer_is_spent(writer); i++) {
         const struct store_object *object = store_object(view->store, owned->items[i]);
         if (object == NULL || !model_is_revision(object->key, object->body) ||
             !model_kind_is_workload(model_key_kind(object->key)))

@@ -25,7 +25,7 @@ static bool write_pod(const struct reconcile_context *ctx, struct control_worklo
                       const char *key, const struct buf *body)
 {
     const struct control_write write = {.key = key, .body = {body->data, body->size_bytes}};
-    ctx->control->run_bytes += body->size_bytes;
+    ctx->control->run_bytes += parse_cost_bytes(bytes_of_buf(body));
     bool written = ctx->output->write_object(ctx->output->context, &write);
     if (!written)
         workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + RETRY_MS);
@@ -184,7 +184,7 @@ static void bind_mirror(const struct reconcile_context *ctx, struct control_pod 
     if (now_boot_ms >= pod->bind_boot_ms) {
         buf_auto_t body = BUF_INIT;
         model_pod_mirror_bind(object->body, self, node_find(ctx->view, self).name, &body);
-        ctx->control->run_bytes += body.size_bytes;
+        ctx->control->run_bytes += parse_cost_bytes(bytes_of_buf(&body));
         ctx->output->submit(ctx->output->context,
                             &(struct control_request){.key = object->key,
                                                       .body = bytes_of_buf(&body),

@@ -18,7 +18,7 @@ static bool write_pending(const struct reconcile_context *ctx,
                           const struct control_workload *workload, const char *key,
                           const struct buf *body)
 {
-    ctx->control->run_bytes += workload->attempt_bytes + 2 * body->size_bytes;
+    ctx->control->run_bytes += workload->attempt_bytes + 2 * parse_cost_bytes(bytes_of_buf(body));
     return ctx->output->write_object(ctx->output->context,
                                      &(struct control_write){.key = key,
                                                              .body = bytes_of_buf(body),

@@ -118,7 +118,7 @@ static json_t *amounts_of(struct usage *usage, const struct wire_assignment *ass
     if (is_resized)
         set_held_sizes(pod.json, assignment);
     model_quota_add(usage->quota, &pod, 1, amounts);
-    control->run_bytes += 2 * body.size_bytes; /* It was decoded and parsed. */
+    control->run_bytes += 2 * parse_cost_bytes(body); /* It was decoded and parsed. */
     return amounts;
 }
 

@@ -153,7 +153,8 @@ static bool follow_sizes(struct resize_draft *draft)
     else
         model_sizes_read(control_assignment_body(ctx->control, ctx->view, &draft->assignment),
                          &allocated);
-    ctx->control->run_bytes += 4 * draft->object.size_bytes; /* It may be parsed that often. */
+    ctx->control->run_bytes +=
+        4 * parse_cost_bytes(draft->object); /* It may be parsed that often. */
     return allocate_sizes(draft, &allocated);
 }
 

@@ -74,7 +74,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     buf_auto_t name = BUF_INIT, own = BUF_INIT;
     buf_append(&name, assignment.pod_name.data, assignment.pod_name.size_bytes);
     const struct model_pod_identity place = {.name = buf_text(&name), .ordinal = pod->ordinal};
-    ctx->control->run_bytes += START_BYTES + version.body.size_bytes;
+    ctx->control->run_bytes += START_BYTES + parse_cost_bytes(version.body);
     const struct model_pod_origin origin = {workload->uid, assignment.template_hash};
     bool individual = model_pod_individualize(version.body, &origin, &place, &own);
     effects_pod_start(ctx->output->effects, pod->uid, buf_text(&key),

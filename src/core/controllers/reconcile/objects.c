@@ -307,7 +307,7 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
         if (!concerns(controllers[i], &view) ||
             (!controllers[i]->finalizes && model_deletion_of(view.object->body).marked))
             continue;
-        ctx->control->run_bytes += view.object->body.size_bytes;
+        ctx->control->run_bytes += parse_cost_bytes(view.object->body);
         memcpy(writer.uid, view.object->uid, sizeof(writer.uid));
         struct workload_view workload = {.slots = NULL};
         view.workload = view_workload(ctx, view.object, &workload);

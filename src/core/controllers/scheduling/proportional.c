@@ -65,7 +65,7 @@ static bool may_multiply(const struct reconcile_context *ctx,
         return false;
     json_auto_t *admitted = demands_of(current->body), *needed = demands_of(old.body);
     const bool is_same = json_equal(admitted, needed);
-    ctx->control->run_bytes += 2 * old.body.size_bytes + current->body.size_bytes;
+    ctx->control->run_bytes += 2 * parse_cost_bytes(old.body) + parse_cost_bytes(current->body);
     version_fini(&old);
     return is_same;
 }

@@ -73,7 +73,7 @@ static bool has_replica(const struct reconcile_context *ctx, const struct model_
                 : NULL;
         if (object == NULL)
             continue;
-        ctx->control->run_bytes += object->body.size_bytes;
+        ctx->control->run_bytes += parse_cost_bytes(object->body);
         if (model_replication_read(object->body, &replication) &&
             model_replication_lists(&replication, ctx->control->config.node))
             return true;
@@ -123,7 +123,7 @@ static void examine_slot(struct search *search, const struct model_workload *spe
     const struct bytes body = control_assignment_body(ctx->control, ctx->view, pod);
     search->template_hash = holder->template_hash;
     search->rank = rank;
-    ctx->control->run_bytes += body.size_bytes;
+    ctx->control->run_bytes += parse_cost_bytes(body);
     if (body.size_bytes > 0)
         takeovers->visit(takeovers->context, pod, body, rank);
 }
@@ -142,7 +142,7 @@ static bool examine_slots(struct search *search, struct control_takeovers *takeo
     for (; takeovers->ordinal < workload->slots_count && ctx->control->run_bytes < end_bytes;
          takeovers->ordinal++)
         examine_slot(search, version.spec, &candidates, takeovers);
-    ctx->control->run_bytes += workload->spec == NULL ? version.body.size_bytes : 0;
+    ctx->control->run_bytes += workload->spec == NULL ? parse_cost_bytes(version.body) : 0;
     candidates_fini(&candidates);
     version_fini(&version);
     return takeovers->ordinal >= workload->slots_count;

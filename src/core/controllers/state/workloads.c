@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "control_internal.h"
 #include "controllers/control.h"
 
@@ -11,6 +12,10 @@
 
 /* Delay after a membership change, so that a restarted node can resume its own pods first. */
 #define BALANCE_BEGIN_MS 3000
+
+/* The least cost of one JSON value; see RUN_BYTES_MAX. Typical manifests have more bytes per value.
+ */
+#define VALUE_BYTES 12
 
 static int compare_uids(const struct control_workload *a, const struct control_workload *b)
 {
@@ -58,6 +63,14 @@ void workload_schedule(struct control *control, struct control_workload *workloa
     workload_unschedule(control, workload);
     workload->due_boot_ms = boot_ms;
     RB_INSERT(control_due, &control->due, workload);
+}
+
+size_t parse_cost_bytes(struct bytes body)
+{
+    size_t commas_count = 0;
+    for (size_t i = 0; i < body.size_bytes; i++)
+        commas_count += body.data[i] == ',';
+    return (size_t)max_u64(body.size_bytes, commas_count * VALUE_BYTES);
 }
 
 bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,

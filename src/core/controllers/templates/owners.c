@@ -107,7 +107,7 @@ json_t *records_pod_request(const struct reconcile_context *ctx,
                             const struct admission_record *record, uint32_t ordinal)
 {
     buf_auto_t mirror = BUF_INIT, node_name = BUF_INIT;
-    ctx->control->run_bytes += 4 * record->workload.size_bytes;
+    ctx->control->run_bytes += 4 * parse_cost_bytes(record->workload);
     why_name_node(ctx->view, ctx->control->config.node, &node_name);
     return records_pod_mirror(ctx, workload, record, ordinal, &mirror)
                ? model_admitted_request(bytes_of_buf(&mirror), record->workload, ordinal,

@@ -170,7 +170,7 @@ static bool put(const struct reconcile_context *ctx, const struct control_worklo
     }
     json_decref(spec);
     json_decref(version);
-    ctx->control->run_bytes += workload->attempt_bytes + write.body.size_bytes;
+    ctx->control->run_bytes += workload->attempt_bytes + parse_cost_bytes(write.body);
     return ctx->output->write_object(ctx->output->context, &write);
 }
 

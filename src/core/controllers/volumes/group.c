@@ -197,7 +197,7 @@ static bool add_companions(struct control *control, const struct control_view *v
             continue; /* Neither persistentVolumeClaim nor volumeClaimTemplates. */
         if (workload->hlc == 0)
             return false;
-        control->run_bytes += object->body.size_bytes;
+        control->run_bytes += parse_cost_bytes(object->body);
         add_workload(view, group, workload, key);
     }
     return true;

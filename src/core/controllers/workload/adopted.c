@@ -4,17 +4,94 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/hash.h"
+#include "base/memory_auto.h"
 #include "control_internal.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
 #include "model/object/revision.h"
 #include "model/pod/mirror.h"
+#include "model/validation/canonical.h"
 #include "state/owner_index.h"
 
 static uint32_t less(uint32_t count, uint32_t taken)
 {
     return count > taken ? count - taken : 0;
+}
+
+/* ---- Reading objects */
+
+static struct bytes template_member(struct bytes body, const char *key)
+{
+    return slice_member(slice_from_member(slice_from_member(body, "spec"), "template"), key);
+}
+
+static json_t *unhashed_metadata(struct bytes body)
+{
+    json_t *metadata = slice_parse(template_member(body, "metadata"));
+    if (!json_is_object(metadata)) {
+        json_decref(metadata);
+        return json_object();
+    }
+    json_t *labels = json_object_get(metadata, "labels");
+    (void)json_object_del(labels, model_kind_replicaset.revision_label);
+    if (json_object_size(labels) == 0)
+        (void)json_object_del(metadata, "labels");
+    return metadata;
+}
+
+bool adopted_is_current(const struct store *store, const char *parent_key, struct bytes set)
+{
+    const struct store_object *parent = store_object(store, parent_key);
+    if (parent == NULL ||
+        !slice_equal(template_member(parent->body, "spec"), template_member(set, "spec")))
+        return false;
+    json_auto_t *wanted = unhashed_metadata(parent->body), *given = unhashed_metadata(set);
+    return json_equal(wanted, given);
+}
+
+static uint64_t hash_template(struct bytes body)
+{
+    const struct bytes spec = template_member(body, "spec");
+    json_auto_t *json = unhashed_metadata(body);
+    size_t size_bytes = 0;
+    MEM_AUTO char *text = model_dump_generated(json, &size_bytes);
+    return hash64(spec.data, spec.size_bytes, hash64(text, size_bytes, 0));
+}
+
+static struct adoptee read_adoptee(const struct model_kind_info *kind, struct bytes body)
+{
+    const struct model_kind_info *child_kind = model_adopted_kind(kind);
+    struct model_owner controller;
+    struct adoptee adoptee = {.is_adopted = model_controller_of(body, &controller) &&
+                                            !model_deletion_of(body).marked};
+    if (adoptee.is_adopted)
+        memcpy(adoptee.controller_uid, controller.uid, sizeof(controller.uid));
+    if (kind->standalone) {
+        adoptee.is_adopted = adoptee.is_adopted && !model_pod_is_mirror(body);
+        adoptee.is_bound = slice_member(slice_from_member(body, "spec"), "nodeName").size_bytes > 0;
+        return adoptee;
+    }
+    const int64_t replicas = adoptee.is_adopted ? model_replicas_of(body) : -1;
+    adoptee.is_adopted = replicas >= 0; /* A revision has no replicas. */
+    if (adoptee.is_adopted) {
+        adoptee.replicas = (uint32_t)replicas;
+        adoptee.revision = model_revision_of_body(body);
+    }
+    if (adoptee.is_adopted || (child_kind != NULL && !child_kind->standalone))
+        adoptee.template_hash = hash_template(body);
+    return adoptee;
+}
+
+/* O(log n) once the object's workload has been reconciled, and O(size of the object) until then. */
+static struct adoptee adoptee_of(const struct control *control, const struct store_object *object)
+{
+    const struct control_workload *workload = workload_find(control, object->uid);
+    return workload != NULL && workload->spec_valid && workload->hlc == object->version.hlc &&
+                   workload->writer == object->version.node
+               ? workload->adoptee
+               : read_adoptee(model_key_kind(object->key), object->body);
 }
 
 /* ---- Parents */
@@ -58,49 +135,24 @@ void adopted_note_spec(const struct reconcile_context *ctx, struct control_workl
     if (!has_parent || memcmp(workload->parent_uid, parent.uid, sizeof(parent.uid)) != 0)
         adopted_wake_parent(ctx, workload);
     workload->has_parent = has_parent;
+    workload->adoptee = read_adoptee(model_kind_info(workload->controller->kind), body);
     if (has_parent)
         memcpy(workload->parent_uid, parent.uid, sizeof(parent.uid));
 }
 
 /* ---- Children */
 
-const struct store_object *adopted_object(const struct store *store, const char *parent_key,
+const struct store_object *adopted_object(const struct control *control, const struct store *store,
+                                          const char *parent_key,
                                           const uint8_t parent_uid[static 16], const char *key)
 {
     const struct model_kind_info *kind = model_key_kind(key);
     const struct store_object *object = store_object(store, key);
-    struct model_owner controller;
-    if (object == NULL || kind == NULL || kind != model_adopted_kind(model_key_kind(parent_key)) ||
-        (kind->standalone ? model_pod_is_mirror(object->body)
-                          : model_replicas_of(object->body) < 0) ||
-        !model_controller_of(object->body, &controller) ||
-        memcmp(controller.uid, parent_uid, 16) != 0 || model_deletion_of(object->body).marked)
+    if (object == NULL || kind == NULL || kind != model_adopted_kind(model_key_kind(parent_key)))
         return NULL;
-    return object;
-}
-
-static struct bytes template_member(struct bytes body, const char *key)
-{
-    return slice_member(slice_from_member(slice_from_member(body, "spec"), "template"), key);
-}
-
-static json_t *unhashed_metadata(struct bytes body)
-{
-    json_t *metadata = slice_parse(template_member(body, "metadata"));
-    (void)json_object_del(json_object_get(metadata, "labels"),
-                          model_kind_replicaset.revision_label);
-    return metadata;
-}
-
-/* Each count asks this of every adopted ReplicaSet, so the pod specs are not parsed. */
-bool adopted_is_current(const struct store *store, const char *parent_key, struct bytes set)
-{
-    const struct store_object *parent = store_object(store, parent_key);
-    if (parent == NULL ||
-        !slice_equal(template_member(parent->body, "spec"), template_member(set, "spec")))
-        return false;
-    json_auto_t *wanted = unhashed_metadata(parent->body), *given = unhashed_metadata(set);
-    return json_equal(wanted, given);
+    const struct adoptee adoptee = adoptee_of(control, object);
+    return adoptee.is_adopted && memcmp(adoptee.controller_uid, parent_uid, 16) == 0 ? object
+                                                                                     : NULL;
 }
 
 static bool note_state(void *context, const struct store_assignment_brief *assignment)
@@ -119,8 +171,7 @@ enum adopted_pod adopted_pod_state(const struct control *control, const struct s
     if (workload != NULL && workload->once.has_ended)
         return ADOPTED_POD_FINISHED;
     store_each_assignment_brief_of(store, pod->uid, note_state, &state);
-    if (state == ADOPTED_POD_ABSENT &&
-        slice_member(slice_from_member(pod->body, "spec"), "nodeName").size_bytes == 0)
+    if (state == ADOPTED_POD_ABSENT && !adoptee_of(control, pod).is_bound)
         return ADOPTED_POD_ACTIVE;
     return state;
 }
@@ -373,7 +424,8 @@ static void count_child(void *context, const char *key)
 {
     struct tally *tally = context;
     const struct store *store = tally->view->store;
-    const struct store_object *object = adopted_object(store, tally->key, tally->uid, key);
+    const struct store_object *object =
+        adopted_object(tally->control, store, tally->key, tally->uid, key);
     if (object == NULL)
         return;
     struct adopted *sum = &tally->adopted;
@@ -388,10 +440,13 @@ static void count_child(void *context, const char *key)
                                     .available = active && pods->available > 0};
         sum->current += active;
     } else {
-        uint32_t replicas = (uint32_t)model_replicas_of(object->body);
+        const struct store_object *parent = store_object(store, tally->key);
+        const struct adoptee set = adoptee_of(tally->control, object);
+        const uint32_t replicas = set.replicas;
         owned_each(&tally->control->tasks, key, count_child, &child);
-        if (adopted_is_current(store, tally->key, object->body)) {
-            sum->revision = model_revision_of_body(object->body);
+        if (parent != NULL &&
+            adoptee_of(tally->control, parent).template_hash == set.template_hash) {
+            sum->revision = set.revision;
             pods->updated = pods->active;
             sum->current += replicas;
         } else {

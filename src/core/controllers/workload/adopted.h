@@ -12,7 +12,19 @@
 struct reconcile_context;
 struct control_workload;
 
-/* Sets the workload's parent from its current version. */
+/* What counting needs to know of an object's version. Its workload keeps this, because reading it
+ * takes several passes over the object, and each count asks it of every child. */
+struct adoptee {
+    bool is_adopted; /* It has a controller, runs its own pods, and is not terminating. */
+    bool is_bound;   /* It is a Pod with a nodeName. */
+    uint8_t controller_uid[16];
+    uint32_t replicas;
+    long revision;
+    /* Equal if `adopted_is_current`. Only for counting, because users can provoke a collision. */
+    uint64_t template_hash;
+};
+
+/* Sets the workload's parent and `adoptee` from its current version. */
 void adopted_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct bytes body);
 /* Makes the workload with this UID, if there is one, reconcile and count again. */
@@ -45,7 +57,8 @@ bool adopted_is_free(const struct control *control, const struct store *store,
 bool adopted_matches(const char *parent_key, struct bytes parent, const struct store_object *child);
 
 /* Returns the object with `key` if the workload with this key and UID has adopted it, else NULL. */
-const struct store_object *adopted_object(const struct store *store, const char *parent_key,
+const struct store_object *adopted_object(const struct control *control, const struct store *store,
+                                          const char *parent_key,
                                           const uint8_t parent_uid[static 16], const char *key);
 /* Returns true if the ReplicaSet has the Deployment's current template, whatever its name. */
 bool adopted_is_current(const struct store *store, const char *parent_key, struct bytes set);

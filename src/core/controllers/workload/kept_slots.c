@@ -138,8 +138,8 @@ static void note_adopted_pod(void *context, const char *key)
 {
     const struct adopted_search *search = context;
     const struct store *store = search->ctx->view->store;
-    const struct store_object *pod =
-        adopted_object(store, search->workload->key, search->workload->uid, key);
+    const struct store_object *pod = adopted_object(
+        search->ctx->control, store, search->workload->key, search->workload->uid, key);
     if (pod != NULL && model_key_kind(key)->standalone &&
         adopted_pod_state(search->ctx->control, store, pod) == ADOPTED_POD_ACTIVE)
         (void)json_array_append_new(search->keys, json_string(key));

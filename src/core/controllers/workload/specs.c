@@ -234,7 +234,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     struct error error = ERROR_INIT;
     struct model_workload spec;
     free_spec(ctx->control, workload);
-    ctx->control->run_bytes += body.size_bytes;
+    ctx->control->run_bytes += parse_cost_bytes(body);
     workload->attempt_bytes = (uint32_t)(ATTEMPT_BYTES_MIN + body.size_bytes / ATTEMPT_SHARE);
     workload->spec_valid = model_workload_decode(body, &spec, &error) == 0;
     if (!workload->spec_valid)

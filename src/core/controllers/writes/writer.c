@@ -25,8 +25,8 @@ void object_submit(const struct object_writer *writer, const struct control_writ
 {
     const struct control_output *output = writer->ctx->output;
     const struct model_kind_info *kind = model_key_kind(write->key);
-    if (kind != NULL && kind->standalone)
-        writer->ctx->control->run_bytes += POD_WRITE_BYTES + write->body.size_bytes;
+    writer->ctx->control->run_bytes +=
+        parse_cost_bytes(write->body) + (kind != NULL && kind->standalone ? POD_WRITE_BYTES : 0);
     if (object_writer_has_missed_objects(writer) || !output->write_object(output->context, write))
         writer->outcome->failed = true;
 }
