@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
+#include "model/encoding/yaml_reader.h"
 
 static const char *const samples[] = {
     "{\"a\":[1,-20,0,true,false,null,{},[],\"\"],\"b\":{\"c\":\"d\"},\"e\":7}",
@@ -72,6 +73,42 @@ START_TEST(any_input_parses_as_in_jansson)
 }
 END_TEST
 
+/* Whatever `model_compact_parse` accepts, the YAML parser must read in the same way. */
+static void expect_same_request(const char *text, size_t size_bytes,
+                                const struct model_limits *limits)
+{
+    struct model_documents documents;
+    struct error error = ERROR_INIT;
+    json_auto_t *ours = model_compact_parse((struct bytes){(const uint8_t *)text, size_bytes},
+                                            limits->nodes_max, limits->keys_max);
+    if (ours == NULL)
+        return;
+    if (model_documents_parse(text, size_bytes, limits, &documents, &error) < 0 ||
+        !json_equal(ours, documents.items[0].json))
+        ck_abort_msg("parsed differently: %.*s: %s", (int)size_bytes, text, error.message);
+    model_documents_fini(&documents);
+}
+
+START_TEST(a_compact_request_parses_as_in_yaml)
+{
+    static const char bytes[] = "\"\\{}[],:-0019nu<#&*! \n\x7f\xc2\x85";
+    struct model_limits limits = MODEL_LIMITS_DEFAULT;
+    struct prng prng;
+    char text[256];
+    const size_t size_bytes = strlen(samples[_i]);
+    prng_seed(&prng, (uint64_t)_i);
+    for (int round = 0; round < 20000; round++) {
+        memcpy(text, samples[_i], size_bytes);
+        text[prng_below(&prng, size_bytes)] = bytes[prng_below(&prng, sizeof(bytes))];
+        limits.nodes_max = (uint32_t)prng_between(&prng, 1, 80);
+        limits.keys_max = (uint32_t)prng_between(&prng, 1, 30);
+        expect_same_request(text, size_bytes, &limits);
+    }
+    json_auto_t *encoded = model_compact_parse(bytes_of_string("{\"a\":1}\n"), 3, 1);
+    ck_assert_ptr_nonnull(encoded);
+}
+END_TEST
+
 START_TEST(deep_nesting_is_left_to_jansson)
 {
     static const size_t depths[] = {63, 64, 65, 100000};
@@ -120,6 +157,8 @@ int main(void)
     Suite *suite = suite_create("model/fast_parser");
     TCase *tcase = tcase_create("fast_parser");
     tcase_add_loop_test(tcase, any_input_parses_as_in_jansson, 0,
+                        sizeof(samples) / sizeof(samples[0]));
+    tcase_add_loop_test(tcase, a_compact_request_parses_as_in_yaml, 0,
                         sizeof(samples) / sizeof(samples[0]));
     tcase_add_loop_test(tcase, deep_nesting_is_left_to_jansson, 0, 4);
     tcase_add_test(tcase, strings_of_any_length_are_written_as_in_jansson);

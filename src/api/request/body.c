@@ -5,6 +5,7 @@
 #include "model/decode/service.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/object/harm.h"
@@ -181,8 +182,13 @@ static json_t *parse_document(struct api_request *request)
     }
     limits.nodes_max = MODEL_REQUEST_VALUES_MAX;
     const struct bytes text = {(const uint8_t *)buf_text(&request->body), body.size_bytes};
-    if (model_documents_parse_lenient(text, &limits, reset_duplicates(request), &documents,
-                                      &error) < 0) {
+    json_t *duplicates = reset_duplicates(request);
+    json = model_compact_parse(text, limits.nodes_max, limits.keys_max);
+    if (json != NULL && json_object_get(json, "items") == NULL) /* A List is unpacked below. */
+        return json;
+    json_decref(json);
+    json = NULL;
+    if (model_documents_parse_lenient(text, &limits, duplicates, &documents, &error) < 0) {
         respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
         return NULL;
     }

@@ -4,6 +4,7 @@
 #include "base/json_skip.h"
 #include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
+#include "model/encoding/json_parser.h"
 #include "model/schema/schema.h"
 
 /* Default limits for list or map entries and for string length. A field can override them. */
@@ -69,7 +70,10 @@ json_t *model_parse_lenient(struct bytes text, size_t values_max, json_t *duplic
     model_json_prepare();
     if (scan(text, values_max, error) < 0)
         return NULL;
-    json_t *json =
+    json_t *json = model_compact_parse(text, SIZE_MAX, SIZE_MAX);
+    if (json != NULL)
+        return json;
+    json =
         json_loadb(text.size_bytes > 0 ? (const char *)text.data : "", text.size_bytes,
                    JSON_DECODE_ANY | (duplicates != NULL ? JSON_REJECT_DUPLICATES : 0), &problem);
     if (json == NULL && json_error_code(&problem) == json_error_duplicate_key)

@@ -19,6 +19,7 @@ struct parser {
     const char *at, *end;
     struct buf unescaped;
     bool is_outline;
+    size_t nodes_left, keys_max; /* A key counts as a node, as in YAML. */
 };
 
 static bool take(struct parser *parser, char c)
@@ -107,6 +108,14 @@ static json_t *take_integer(struct parser *parser)
     return json_integer(negative ? -number : number);
 }
 
+static bool take_node(struct parser *parser)
+{
+    if (parser->nodes_left == 0)
+        return false;
+    parser->nodes_left--;
+    return true;
+}
+
 static json_t *take_value(struct parser *parser, int depth);
 
 static bool is_detail(struct bytes key)
@@ -142,7 +151,7 @@ static json_t *take_member_value(struct parser *parser, struct bytes key, int de
 static bool take_member(struct parser *parser, json_t *object, int depth)
 {
     bool is_ascii = true;
-    if (!take(parser, '"'))
+    if (!take(parser, '"') || json_object_size(object) == parser->keys_max || !take_node(parser))
         return false;
     const char *begin = parser->at;
     struct bytes key = take_plain(parser, &is_ascii);
@@ -181,6 +190,8 @@ static json_t *take_items(struct parser *parser, json_t *collection, char closin
 
 static json_t *take_value(struct parser *parser, int depth)
 {
+    if (!take_node(parser))
+        return NULL;
     if (take(parser, '"'))
         return take_string(parser);
     if (take(parser, '{'))
@@ -194,21 +205,38 @@ static json_t *take_value(struct parser *parser, int depth)
     return take_word(parser, "null") ? json_null() : take_integer(parser);
 }
 
+/* `parser` has only its options set. Returns NULL for input that it does not recognize. */
+static json_t *take_document(struct parser parser, struct bytes text)
+{
+    if (!bytes_have_prefix(text, "{"))
+        return NULL;
+    model_json_prepare();
+    parser.at = (const char *)text.data;
+    parser.end = parser.at + text.size_bytes;
+    parser.unescaped = BUF_INIT;
+    json_t *json = take_value(&parser, 0);
+    buf_fini(&parser.unescaped);
+    (void)take(&parser, '\n'); /* Go's encoder appends one. */
+    if (parser.at == parser.end)
+        return json;
+    json_decref(json);
+    return NULL;
+}
+
 static json_t *parse(const void *text, size_t size_bytes, bool is_outline)
 {
+    const struct parser options = {
+        .is_outline = is_outline, .nodes_left = SIZE_MAX, .keys_max = SIZE_MAX};
     if (size_bytes == 0)
         return NULL;
     model_json_prepare();
-    struct parser parser = {.at = text,
-                            .end = (const char *)text + size_bytes,
-                            .unescaped = BUF_INIT,
-                            .is_outline = is_outline};
-    json_t *json = *parser.at == '{' ? take_value(&parser, 0) : NULL;
-    buf_fini(&parser.unescaped);
-    if (json != NULL && parser.at == parser.end)
-        return json;
-    json_decref(json);
-    return json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
+    json_t *json = take_document(options, (struct bytes){text, size_bytes});
+    return json != NULL ? json : json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
+}
+
+json_t *model_compact_parse(struct bytes text, size_t nodes_max, size_t keys_max)
+{
+    return take_document((struct parser){.nodes_left = nodes_max, .keys_max = keys_max}, text);
 }
 
 json_t *model_stored_parse(const void *text, size_t size_bytes)

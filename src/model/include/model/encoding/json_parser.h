@@ -16,6 +16,11 @@ static inline json_t *model_body_parse(struct bytes body)
     return model_stored_parse(body.data, body.size_bytes);
 }
 
+/* Parses a request as most clients send it: one compact JSON object without duplicate keys. Returns
+ * NULL for any other input, and if it has more than `nodes_max` values and keys, a map with more
+ * than `keys_max` keys, or more than MODEL_DEPTH_MAX levels. A general parser then reads it. */
+json_t *model_compact_parse(struct bytes text, size_t nodes_max, size_t keys_max);
+
 /* Like `model_body_parse`, but may leave empty the lists that affect neither a pod's resource usage
  * nor its readiness, such as `args`, `env` and `volumes`. They make up most of a large pod, and
  * code that reads every pod of a namespace cannot afford them. */
