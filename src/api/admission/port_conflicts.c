@@ -181,12 +181,20 @@ static void check_host_port(struct write_check *check, const struct model_worklo
                    port->port, holder->namespace_name, holder->name);
 }
 
+/* Spares most workloads the decoding. Canonical JSON has no escapes in these keys. */
+static bool may_have_host_ports(struct bytes body)
+{
+    return memmem(body.data, body.size_bytes, "hostPort", strlen("hostPort")) != NULL ||
+           memmem(body.data, body.size_bytes, "hostNetwork", strlen("hostNetwork")) != NULL;
+}
+
 static void check_host_ports(struct write_check *check)
 {
     struct model_workload workload, stored = {.host_ports_count = 0};
     struct core_object object;
     struct error ignored = ERROR_INIT;
-    if (check->is_by_owner || model_workload_decode(check->body, &workload, &ignored) < 0)
+    if (check->is_by_owner || !may_have_host_ports(check->body) ||
+        model_workload_decode(check->body, &workload, &ignored) < 0)
         return;
     bool is_stored = workload.host_ports_count > 0 &&
                      core_object(check->core, check->key, &object) &&

@@ -13,6 +13,7 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/volume_type.h"
 #include "second_instance.h"
 
 #define CORRUPTS "which corrupts most databases"
@@ -139,13 +140,24 @@ static void writer_fini(struct writer *writer)
     *writer = (struct writer){.pods_max = 0};
 }
 
-/* Leaves `writer` zeroed for pods without volumes, and for those that run to completion, which
+/* Returns false if the workload has no volume of a kind that `is_same_volume` knows. */
+static bool may_share_volumes(struct bytes body)
+{
+    for (const struct model_volume_type *type = model_volume_types; type->name != NULL; type++)
+        if ((type->kind == MODEL_VOLUME_CLAIM || type->kind == MODEL_VOLUME_HOST_PATH ||
+             type->kind == MODEL_VOLUME_REMOTE) &&
+            memmem(body.data, body.size_bytes, type->name, strlen(type->name)) != NULL)
+            return true;
+    return false;
+}
+
+/* Leaves `writer` zeroed for pods without such volumes, and for those that run to completion, which
  * usually share a volume on purpose. */
 static bool writer_load(struct api *api, struct bytes body, struct writer *writer)
 {
     struct error ignored = ERROR_INIT;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (body.size_bytes == 0 || memmem(body.data, body.size_bytes, "\"volumes\"", 9) == NULL ||
+    if (body.size_bytes == 0 || !may_share_volumes(body) ||
         model_workload_decode(body, &writer->spec, &ignored) < 0 ||
         writer->spec.restart_policy != MODEL_RESTART_ALWAYS ||
         model_pod_decode(body, &writer->pod, &ignored) < 0) {
