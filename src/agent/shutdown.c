@@ -60,16 +60,20 @@ static void on_release_check(uv_timer_t *timer)
 
 void shutdown_stop_agent(struct agent *agent)
 {
-    if (agent->runtime == NULL || agent->closing || agent->release_until_boot_ms != 0 ||
-        core_volumes_release(agent->core) == CORE_RELEASE_DONE) {
+    if (agent->runtime == NULL || agent->closing || agent->release_until_boot_ms != 0) {
         exit_leaving_pods(agent);
         return;
     }
+    const bool holds_leases = core_volumes_release(agent->core) != CORE_RELEASE_DONE;
     agent->release_until_boot_ms = agent_now().boot_ms + CORE_RELEASE_MS_MAX;
+    /* This also keeps the node from taking a lease while its exit is delayed. */
     agent_step(agent,
                &(struct event){.kind = EVENT_VOLUME,
                                .volume = &(struct volume_event){.kind = VOLUME_AGENT_STOPPING}});
-    (void)uv_timer_start(&agent->shutdown_timer, on_release_check, 0, SHUTDOWN_CHECK_MS);
+    if (holds_leases)
+        (void)uv_timer_start(&agent->shutdown_timer, on_release_check, 0, SHUTDOWN_CHECK_MS);
+    else
+        exit_leaving_pods(agent);
 }
 
 static void on_shutdown_drained(void *user)
