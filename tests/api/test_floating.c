@@ -340,6 +340,11 @@ START_TEST(a_gateway_records_who_had_the_catch_all)
                   "\"gatewayClassName\":\"c\",\"listeners\":[{\"port\":80,\"protocol\":\"HTTP\"}]"),
            201, owner);
     expect("PATCH", GATEWAYS "/a", "{\"metadata\":{\"annotations\":null}}", 200, owner);
+    expect("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+           DEFINITION("httproutes", "HTTPRoute", "Namespaced"), 201, "");
+    expect("POST", GATEWAY_API "/namespaces/default/httproutes",
+           OBJECT("HTTPRoute", "r", "", "\"parentRefs\":[{\"kind\":null,\"name\":\"b\"}]"), 201,
+           owner);
     expect("POST", GATEWAYS, OBJECT("Gateway", "b", "\"annotations\":7,", "\"listeners\":[{}]"),
            400, "annotations");
 }

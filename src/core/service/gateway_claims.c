@@ -112,8 +112,9 @@ static bool is_rival_half(const struct model_gateway_object *spec, const char *o
     for (size_t i = 0; i < spec->listeners_count; i++)
         is_rival |=
             spec->listeners[i].hostname[0] == '\0' && strcmp(spec->namespace_name, owner) != 0;
+    /* The object has no defaults yet, and they can turn a null group or kind into a Gateway's. */
     for (size_t i = 0; i < spec->parents_count && spec->hostnames_count == 0; i++)
-        is_rival |= is_gateway_ref(&spec->parents[i]) &&
+        is_rival |= (is_gateway_ref(&spec->parents[i]) || spec->problem.reason != NULL) &&
                     strcmp(spec->parents[i].namespace_name, owner) != 0;
     return is_rival;
 }
