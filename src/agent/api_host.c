@@ -80,6 +80,12 @@ static uint64_t host_iteration(void *context)
     return agent->iterations.count;
 }
 
+static bool host_is_iteration_busy(void *context)
+{
+    const struct agent *agent = context;
+    return iterations_is_busy(&agent->iterations);
+}
+
 static void host_wake(void *context)
 {
     agent_due(context, WORK_API_DEADLINE);
@@ -97,6 +103,7 @@ void host_init(struct agent *agent)
         .core = agent->core,
         .now = host_now,
         .iteration = host_iteration,
+        .is_iteration_busy = host_is_iteration_busy,
         .wake = host_wake,
         .node_name = agent->name,
         .version = SHOAL_VERSION,

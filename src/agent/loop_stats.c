@@ -9,6 +9,7 @@
 #define WINDOW_NS UINT64_C(30000000000)
 /* CPU time above which an iteration is a stall, which could make peers suspect this node. */
 #define STALL_CPU_US 200000
+#define BUSY_CPU_US  20000
 
 uint64_t iterations_cpu_us(void)
 {
@@ -28,10 +29,17 @@ static void note(struct iterations *iterations, uint64_t now_ns, uint64_t busy_u
     iterations->longest_cpu_us[0] = max_u64(iterations->longest_cpu_us[0], cpu_us);
 }
 
-uint64_t iterations_current_cpu_us(const struct iterations *iterations)
+static uint64_t current_cpu_us(const struct iterations *iterations)
 {
     return iterations->count > 0 ? (clock_ns(CLOCK_THREAD_CPUTIME_ID) - iterations->cpu_ns) / 1000
                                  : 0;
+}
+
+bool iterations_is_busy(const struct iterations *iterations)
+{
+    /* Reading the CPU time is a system call, and reading the elapsed time is not. */
+    return (uv_hrtime() - iterations->began_ns) / 1000 > BUSY_CPU_US &&
+           current_cpu_us(iterations) > BUSY_CPU_US;
 }
 
 uint64_t iterations_longest_us(const struct iterations *iterations)

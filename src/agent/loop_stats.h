@@ -3,6 +3,7 @@
 #ifndef SHOAL_AGENT_LOOP_STATS_H
 #define SHOAL_AGENT_LOOP_STATS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 
@@ -21,8 +22,9 @@ struct iterations {
 void iterations_open(struct iterations *iterations, uv_loop_t *loop);
 /* Returns the CPU time that the calling thread has used. */
 uint64_t iterations_cpu_us(void);
-/* Returns the CPU time that the current iteration has used so far. */
-uint64_t iterations_current_cpu_us(const struct iterations *iterations);
+/* Returns true if the current iteration has used so much CPU time that other work should wait for
+ * the next one (docs/adr/0059). */
+bool iterations_is_busy(const struct iterations *iterations);
 /* Both return the maximum over the last 30 to 60 seconds. */
 uint64_t iterations_longest_us(const struct iterations *iterations);
 uint64_t iterations_longest_cpu_us(const struct iterations *iterations);

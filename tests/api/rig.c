@@ -28,6 +28,11 @@ static uint64_t host_turn(void *context)
     return ((struct rig *)context)->turn;
 }
 
+static bool host_is_busy(void *context)
+{
+    return ((struct rig *)context)->is_busy;
+}
+
 static void host_wake(void *context)
 {
     (void)context; /* rig_turn() polls the deadline instead. */
@@ -713,6 +718,7 @@ static void init(struct rig *rig, struct rig_options options)
         .core = rig->core,
         .now = host_now,
         .iteration = host_turn,
+        .is_iteration_busy = host_is_busy,
         .wake = host_wake,
         .node_name = "n1",
         .commit = "0123abcd-dirty",

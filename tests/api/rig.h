@@ -66,6 +66,7 @@ struct rig {
     struct instant now;
     /* Time that elapses on each clock read, so that long work takes many turns. */
     uint32_t look_us;
+    bool is_busy;  /* Every event loop iteration has already taken long. */
     uint64_t turn; /* Event loop iteration. Advances with each input and each due timer. */
     struct rig_submit submits[RIG_SUBMITS_MAX];
     size_t submits_count;

@@ -298,6 +298,29 @@ START_TEST(a_burst_of_an_administrator_takes_several_iterations)
 }
 END_TEST
 
+/* The node stays busy in the second run, and the request must not starve. */
+START_TEST(a_large_write_waits_for_an_idle_iteration)
+{
+    struct rig_connection writer;
+    buf_auto_t body = BUF_INIT, request = BUF_INIT;
+    buf_printf(&body, "{\"metadata\":{\"name\":\"large\"},\"data\":{\"a\":\"%070000d\"}}", 0);
+    buf_printf(&request,
+               "POST " CONFIGMAPS " HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n"
+               "Content-Length: %zu\r\n\r\n%s",
+               body.size_bytes, buf_text(&body));
+    rig.is_busy = true;
+    rig_connect(&rig, &writer);
+    rig_put(&writer, request.data, request.size_bytes);
+    rig_turn(&rig, 3);
+    ck_assert_uint_eq(writer.output.size_bytes, 0);
+    rig.is_busy = _i == 1;
+    for (int turn = 0; turn < (_i == 1 ? 10 : 2); turn++)
+        rig_turn(&rig, 0);
+    expect_text(buf_text(&writer.output), "201 Created");
+    rig_hang_up(&writer);
+}
+END_TEST
+
 START_TEST(a_malformed_policy_from_a_peer_fails_closed)
 {
     static const char *const specs[] = {"{\"validations\":[1],\"variables\":[{},{}]}",
@@ -327,6 +350,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_endless_expression_follows_the_failure_policy, 0, 2);
     tcase_add_test(tcase, the_slow_requests_of_a_tenant_do_not_share_an_iteration);
     tcase_add_test(tcase, restarted_requests_of_a_tenant_do_not_share_an_iteration);
+    tcase_add_loop_test(tcase, a_large_write_waits_for_an_idle_iteration, 0, 2);
     tcase_add_test(tcase, a_burst_of_an_administrator_takes_several_iterations);
     tcase_add_loop_test(tcase, a_malformed_policy_from_a_peer_fails_closed, 0, 3);
     suite_add_tcase(suite, tcase);

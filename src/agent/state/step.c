@@ -226,7 +226,8 @@ static void trim_heap(struct agent *agent)
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     bool is_busy = agent->stepper->passed_bytes >= HEAP_TRIM_BYTES;
     if (now_boot_ms <
-        agent->stepper->heap_trimmed_boot_ms + (is_busy ? HEAP_TRIM_MS : HEAP_IDLE_TRIM_MS))
+            agent->stepper->heap_trimmed_boot_ms + (is_busy ? HEAP_TRIM_MS : HEAP_IDLE_TRIM_MS) ||
+        iterations_is_busy(&agent->iterations))
         return;
     agent->stepper->passed_bytes = 0;
     agent->stepper->heap_trimmed_boot_ms = now_boot_ms;
@@ -234,9 +235,7 @@ static void trim_heap(struct agent *agent)
     (void)malloc_trim(0);
 }
 
-/* Once a loop iteration has used BUSY_ITERATION_US of CPU time, controllers are postponed for up to
- * CONTROL_PAUSE_MS_MAX. */
-#define BUSY_ITERATION_US    20000
+/* How long busy loop iterations can postpone the controllers. */
 #define CONTROL_PAUSE_MS_MAX 2000
 
 static void on_core_timer(uv_timer_t *timer)
@@ -253,9 +252,7 @@ static void on_core_timer(uv_timer_t *timer)
  * can call `core_step` many times, and each call would run them. */
 static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
 {
-    /* Reading the CPU time is a system call, and reading the elapsed time is not. */
-    bool is_busy = (uv_hrtime() - agent->iterations.began_ns) / 1000 > BUSY_ITERATION_US &&
-                   iterations_current_cpu_us(&agent->iterations) > BUSY_ITERATION_US;
+    const bool is_busy = iterations_is_busy(&agent->iterations);
     if (is_busy && agent->stepper->control_paused_boot_ms == 0)
         agent->stepper->control_paused_boot_ms = now_boot_ms;
     else if (!is_busy ||

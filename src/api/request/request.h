@@ -111,7 +111,8 @@ struct api_request {
     LIST_ENTRY(api_request) link;        /* In `api->requests`, until it has ended. */
     TAILQ_ENTRY(api_request) ready_link; /* In `api->ready`, if `is_ready`. */
     bool is_ready;
-    size_t awaited_count; /* Calls of `request_await` without their `request_resume`. */
+    uint8_t postponed_count; /* Busy iterations that it has let pass since it last ran. */
+    size_t awaited_count;    /* Calls of `request_await` without their `request_resume`. */
     /* The connection to which the server sends the response. If it is NULL, the server calls
      * `on_response` with the complete response instead, and then ends the request. */
     struct api_connection *connection;
@@ -214,6 +215,8 @@ void request_free(struct api_request *request);
 /* ---- work.c */
 /* Returns false once requests have used their time budget for this event loop iteration. */
 bool work_has_budget(struct api *api);
+/* Uses up that budget. */
+void work_end_iteration(struct api *api);
 /* Starts measuring an activity that has a budget of its own. */
 void budget_start(struct api *api, struct budget *budget);
 /* Charges the time since the start or the last charge, and returns it in microseconds. */

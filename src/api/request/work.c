@@ -22,6 +22,12 @@ bool work_has_budget(struct api *api)
     return now_us(api) - api->iteration_began_us < BUDGET_US;
 }
 
+void work_end_iteration(struct api *api)
+{
+    api->iteration = api->host.iteration(api->host.context);
+    api->iteration_began_us = now_us(api) - BUDGET_US;
+}
+
 void budget_start(struct api *api, struct budget *budget)
 {
     uint64_t iteration = api->host.iteration(api->host.context);

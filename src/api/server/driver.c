@@ -14,6 +14,9 @@
 /* The time per iteration for the requests of cluster administrators and peers. It keeps a burst
  * well below the limit of the agent's watchdog (docs/adr/0140). */
 #define DIRECT_BUDGET_US 1000000
+/* A request with a body of this size lets up to POSTPONED_MAX busy iterations pass. */
+#define LARGE_BODY_BYTES ((size_t)16 << 10)
+#define POSTPONED_MAX    8
 
 static void produce(void *state)
 {
@@ -25,19 +28,37 @@ static void produce(void *state)
         request_produce(request);
 }
 
-/* The first piece of a stream needs no time budget, so that a short list never waits. */
-static void run(void *state)
-{
-    request_enter(state, REQUEST_RUNNING);
-    route(state);
-    produce(state);
-}
-
 static void run_later(struct api_request *request, void (*task)(void *state))
 {
     request->work.run = task;
     request->work.state = request;
     work_later(request->api, &request->work);
+}
+
+/* The write of a large object cannot be split, and takes a tenth of a second or more. So does the
+ * arrival of one from a peer, and the two should not add up. */
+static bool awaits_idle_iteration(const struct api_request *request)
+{
+    const struct api_host *host = &request->api->host;
+    return request->body.size_bytes >= LARGE_BODY_BYTES &&
+           request->postponed_count < POSTPONED_MAX && host->is_iteration_busy != NULL &&
+           host->is_iteration_busy(host->context);
+}
+
+/* The first piece of a stream needs no time budget, so that a short list never waits. */
+static void run(void *state)
+{
+    struct api_request *request = state;
+    if (awaits_idle_iteration(request)) {
+        request->postponed_count++;
+        work_end_iteration(request->api);
+        run_later(request, run);
+        return;
+    }
+    request->postponed_count = 0;
+    request_enter(request, REQUEST_RUNNING);
+    route(request);
+    produce(request);
 }
 
 /* The request of a tenant waits while other work does, or while this iteration of the event loop

@@ -32,6 +32,8 @@ struct api_host {
     /* Returns the number of the current event loop iteration, so that long work can be spread over
      * iterations. */
     uint64_t (*iteration)(void *context);
+    /* Returns true if the current iteration has already taken long. May be NULL. */
+    bool (*is_iteration_busy)(void *context);
     /* Signals that `api_flush` has work, or that `api_deadline` has moved earlier. Must not reenter
      * the API. */
     void (*wake)(void *context);
