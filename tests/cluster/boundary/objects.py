@@ -173,6 +173,8 @@ CHOICES = {
     "ServiceBackendPort": "number name",
     "PersistentVolumeSpec": "hostPath local nfs csi",
 }
+# An init container may have these fields only if it is a sidecar.
+SIDECAR_FIELDS = {"livenessProbe", "readinessProbe", "startupProbe", "lifecycle"}
 # No controller or other node acts on these kinds, and they have lower size limits than their schemas state.
 UNREPLICATED = {"Event", "Lease"}
 
@@ -307,6 +309,8 @@ def reach(site):
             holder["type"] = key[0].upper() + key[1:]
         if owner == "AppArmorProfile" and key == "localhostProfile":
             holder["type"] = "Localhost"
+        if key in SIDECAR_FIELDS and any(other[0] == "initContainers" for other in site.route):
+            holder["restartPolicy"] = "Always"
         if key == "recursiveReadOnly":
             holder["readOnly"] = True
         if key == "loadBalancerSourceRanges":
@@ -333,6 +337,8 @@ def with_size(site, count, length):
     holder[key] = value if not there else there + value if isinstance(there, list) else {**there, **value}
     if owner in ("ServiceSpec", "EndpointSubset") and key == "ports":
         holder[key][0]["name"] = "first"
+    if key == "requests" and site.route[-2][2] == "Container":
+        holder["limits"] = holder[key]  # a request for a device needs an equal limit
     if key == "volumes":
         holder["containers"][0]["volumeMounts"] = [{"name": v["name"], "mountPath": "/" + v["name"]} for v in holder[key]]
     if key == "matchLabels" and len(site.route) == 3 and "template" in document.get("spec", {}):
