@@ -391,6 +391,19 @@ _canary_is_stopped() {
     machine_exec "$1" shoal describe ingress canary | grep "canary is stopped: .* of .* requests .* the limit is 5%"
 }
 
+# await_canary_counts COUNT: waits until the agent of m2 has counted every request to the echo pod. Mirrored requests
+# outlive their originals, and the proxy reports once a second, so late failures would stop a resumed canary again. A
+# request for a missing page marks the report; COUNT is the number of such requests, including this one.
+await_canary_counts() {
+    local address
+    address=$(machine_exec m2 shoal get pod echo -o json | jq -er .status.podIP)
+    expect_soon_equal 30 "open requests to the canary" "" \
+        machine_exec m2 ss -Htn state established state syn-sent state close-wait dst "$address"
+    machine_exec m6 curl -sS -o /dev/null -H "X-Canary: never" "http://$(machine_address m2)/missing" </dev/null
+    expect_soon_match 20 "the proxy's report" "service=.default/shop.,code=.4xx.. $1" \
+        machine_exec m2 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics
+}
+
 case_a_failing_canary_is_stopped() {
     local name
     given_cluster
@@ -406,11 +419,13 @@ case_a_failing_canary_is_stopped() {
     expect_match "status" "ingress/canary: this canary is stopped: .* requests failed on one node" "$(machine_exec m3 shoal status)"
     expect_soon_match 20 "events" "CanaryStopped" machine_exec m3 shoal get events
     # The rollout continues with mirrored requests. They also fail, but no client sees the errors.
+    await_canary_counts 1
     load_begin m6 --keep 100 "http://$(machine_address m2)/"
     machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped- shoal.dev/canary-mirror=true
     expect_soon 15 "it is stopped again" _canary_is_stopped m1
     expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
     # Without requests, nothing stops it while it is described.
+    await_canary_counts 2
     machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped-
     expect_match "it continues" "copies of 50 of 100" "$(machine_exec m1 shoal describe ingress canary)"
     machine_exec m1 shoal delete ingress canary
