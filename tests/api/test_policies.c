@@ -298,19 +298,25 @@ START_TEST(a_burst_of_an_administrator_takes_several_iterations)
 }
 END_TEST
 
-/* The node stays busy in the second run, and the request must not starve. */
-START_TEST(a_large_write_waits_for_an_idle_iteration)
+static void begin_large_write(struct rig_connection *writer, size_t number)
 {
-    struct rig_connection writer;
     buf_auto_t body = BUF_INIT, request = BUF_INIT;
-    buf_printf(&body, "{\"metadata\":{\"name\":\"large\"},\"data\":{\"a\":\"%070000d\"}}", 0);
+    buf_printf(&body, "{\"metadata\":{\"name\":\"large-%zu\"},\"data\":{\"a\":\"%070000d\"}}",
+               number, 0);
     buf_printf(&request,
                "POST " CONFIGMAPS " HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n"
                "Content-Length: %zu\r\n\r\n%s",
                body.size_bytes, buf_text(&body));
+    rig_connect(&rig, writer);
+    rig_put(writer, request.data, request.size_bytes);
+}
+
+/* The node stays busy in the second run, and the request must not starve. */
+START_TEST(a_large_write_waits_for_an_idle_iteration)
+{
+    struct rig_connection writer;
     rig.is_busy = true;
-    rig_connect(&rig, &writer);
-    rig_put(&writer, request.data, request.size_bytes);
+    begin_large_write(&writer, 0);
     rig_turn(&rig, 3);
     ck_assert_uint_eq(writer.output.size_bytes, 0);
     rig.is_busy = _i == 1;
@@ -318,6 +324,24 @@ START_TEST(a_large_write_waits_for_an_idle_iteration)
         rig_turn(&rig, 0);
     expect_text(buf_text(&writer.output), "201 Created");
     rig_hang_up(&writer);
+}
+END_TEST
+
+/* Only one request is postponed in each iteration, so their delays would add up. */
+START_TEST(many_large_writes_on_a_busy_node_wait_for_a_second)
+{
+    struct rig_connection writers[16];
+    const size_t count = sizeof(writers) / sizeof(writers[0]);
+    rig.is_busy = true;
+    for (size_t i = 0; i < count; i++)
+        begin_large_write(&writers[i], i);
+    rig.now.boot_ms += 1000;
+    rig.now.wall_ms += 1000;
+    rig_turn(&rig, 3);
+    for (size_t i = 0; i < count; i++) {
+        expect_text(buf_text(&writers[i].output), "201 Created");
+        rig_hang_up(&writers[i]);
+    }
 }
 END_TEST
 
@@ -351,6 +375,7 @@ int main(void)
     tcase_add_test(tcase, the_slow_requests_of_a_tenant_do_not_share_an_iteration);
     tcase_add_test(tcase, restarted_requests_of_a_tenant_do_not_share_an_iteration);
     tcase_add_loop_test(tcase, a_large_write_waits_for_an_idle_iteration, 0, 2);
+    tcase_add_test(tcase, many_large_writes_on_a_busy_node_wait_for_a_second);
     tcase_add_test(tcase, a_burst_of_an_administrator_takes_several_iterations);
     tcase_add_loop_test(tcase, a_malformed_policy_from_a_peer_fails_closed, 0, 3);
     suite_add_tcase(suite, tcase);

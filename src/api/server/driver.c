@@ -14,9 +14,11 @@
 /* The time per iteration for the requests of cluster administrators and peers. It keeps a burst
  * well below the limit of the agent's watchdog (docs/adr/0140). */
 #define DIRECT_BUDGET_US 1000000
-/* A request with a body of this size lets up to POSTPONED_MAX busy iterations pass. */
+/* A request with a body of this size lets up to POSTPONED_MAX busy iterations pass. Such requests
+ * take turns at that, so their age is limited too. */
 #define LARGE_BODY_BYTES ((size_t)16 << 10)
 #define POSTPONED_MAX    8
+#define POSTPONED_MS_MAX 1000
 
 static void produce(void *state)
 {
@@ -41,8 +43,9 @@ static bool awaits_idle_iteration(const struct api_request *request)
 {
     const struct api_host *host = &request->api->host;
     return request->body.size_bytes >= LARGE_BODY_BYTES &&
-           request->postponed_count < POSTPONED_MAX && host->is_iteration_busy != NULL &&
-           host->is_iteration_busy(host->context);
+           request->postponed_count < POSTPONED_MAX &&
+           api_now(request->api).boot_ms < request->began_boot_ms + POSTPONED_MS_MAX &&
+           host->is_iteration_busy != NULL && host->is_iteration_busy(host->context);
 }
 
 /* The first piece of a stream needs no time budget, so that a short list never waits. */
