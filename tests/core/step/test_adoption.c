@@ -50,8 +50,8 @@ static void teardown(void)
     cluster_fini(&c);
 }
 
-/* Writes a manifest, in which single quotes stand for double quotes. */
-static void submit(const char *key, const char *manifest)
+/* In a manifest, single quotes stand for double quotes. The caller frees the result. */
+static char *canonical(const char *manifest)
 {
     struct error error = ERROR_INIT;
     char *text = mem_strdup(manifest), *body = NULL;
@@ -60,10 +60,16 @@ static void submit(const char *key, const char *manifest)
         *at = '"';
     json_t *json = json_loads(text, 0, NULL);
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     json_decref(json);
-    mem_free(body);
     mem_free(text);
+    return body;
+}
+
+static void submit(const char *key, const char *manifest)
+{
+    char *body = canonical(manifest);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    mem_free(body);
 }
 
 static void put(const char *key, const char *manifest)
@@ -354,6 +360,35 @@ START_TEST(large_replica_sets_are_adopted_and_scaled_down_over_several_steps)
 }
 END_TEST
 
+static size_t failed_writes_count;
+
+static void count_failed_writes(const struct effects *effects)
+{
+    for (size_t i = 0; i < effects->count; i++)
+        failed_writes_count += effects->items[i].kind == EFFECT_TRACE &&
+                               bytes_have_prefix(effects->items[i].text, "a controller's write");
+}
+
+/* The ReplicaSet has no room for an owner, and each attempt uses up the budget of a run. */
+START_TEST(a_failed_write_of_a_large_object_is_retried_slowly)
+{
+    char *set = canonical(NAMED("ReplicaSet", "r", "'replicas':0,", "a:1','workingDir':'/@"));
+    const char *mark = strchr(set, '@');
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body, "%.*s%0*d%s", (int)(mark - set), set,
+               (int)(WIRE_OBJECT_BODY_BYTES_MAX - strlen(set)), 0, mark + 1);
+    mem_free(set);
+    (void)cluster_write(&c, 0, CORE_APPLY, REPLICASET, buf_text(&body), CORE_ACK_LOCAL, 0);
+    put(DEPLOYMENT, APPS("Deployment", "'replicas':0,", "a:2"));
+    failed_writes_count = 0;
+    c.step_ended = count_failed_writes;
+    for (c.watched = 0; c.watched < PEERS; c.watched++)
+        cluster_run(&c, 6000);
+    ck_assert_uint_ge(failed_writes_count, 1);
+    ck_assert_uint_le(failed_writes_count, 2 * PEERS);
+}
+END_TEST
+
 START_TEST(a_cron_job_orphans_its_running_job)
 {
     put("cronjobs.batch/default/w",
@@ -417,6 +452,7 @@ int main(void)
                         2);
     tcase_add_test(tcase, a_template_without_metadata_is_current_too);
     tcase_add_test(tcase, large_replica_sets_are_adopted_and_scaled_down_over_several_steps);
+    tcase_add_test(tcase, a_failed_write_of_a_large_object_is_retried_slowly);
     tcase_add_test(tcase, a_cron_job_orphans_its_running_job);
     tcase_add_test(tcase, gaps_between_slots_leave_no_room_beside_old_replicas);
     tcase_add_test(tcase, a_smaller_set_keeps_the_claim_of_a_pod_that_it_has_not_adopted);

@@ -321,8 +321,11 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
                                             .now = ctx->view->now,
                                             .here = true},
                           writer.key.name);
-        if (outcome.lacks_quota || ((outcome.failed || object_writer_has_missed_objects(&writer)) &&
-                                    boot_ms > ctx->view->now.boot_ms + RETRY_MS))
+        /* A controller that has spent its budget asks to continue at once, and would repeat a
+         * failed write at that rate. */
+        if (outcome.lacks_quota || (outcome.failed && object_writer_is_spent(&writer)) ||
+            ((outcome.failed || object_writer_has_missed_objects(&writer)) &&
+             boot_ms > ctx->view->now.boot_ms + RETRY_MS))
             boot_ms = ctx->view->now.boot_ms + RETRY_MS;
         next_boot_ms = boot_ms < next_boot_ms ? boot_ms : next_boot_ms;
     }
