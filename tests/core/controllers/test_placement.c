@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "world.h"
@@ -299,6 +300,14 @@ END_TEST
 
 /* When CPU-starved nodes are declared dead, thousands of workloads are pending and are reconciled
  * on each failure. Fails if their specs are evicted down to SPECS_IDLE_MAX. */
+START_TEST(short_values_cost_more_than_their_size_unless_they_are_in_a_string)
+{
+    const struct bytes text = bytes_of_string("[\"\\\"0,1,0,1,0,1,0,1\"]");
+    ck_assert_uint_eq(parse_cost_bytes(text), text.size_bytes);
+    ck_assert_uint_eq(parse_cost_bytes(bytes_of_string("[\"\",\"\",0,1]")), 36);
+}
+END_TEST
+
 START_TEST(pending_workloads_keep_their_specs)
 {
     const uint32_t crowd = SPECS_IDLE_MAX + 50;
@@ -741,6 +750,7 @@ int main(void)
     tcase_add_test(tcase, declining_nodes_are_retried_despite_frequent_reconciles);
     tcase_add_test(tcase, a_node_failure_moves_only_its_own_slots);
     tcase_add_test(tcase, membership_changes_do_not_reconcile_healthy_workloads);
+    tcase_add_test(tcase, short_values_cost_more_than_their_size_unless_they_are_in_a_string);
     tcase_add_test(tcase, pending_workloads_keep_their_specs);
     tcase_add_test(tcase, idle_specs_are_evicted_and_decoded_on_demand);
     tcase_add_test(tcase, scaling_down_stops_the_last_ordinals);

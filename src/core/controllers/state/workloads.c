@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/json_skip.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "control_internal.h"
@@ -68,8 +69,10 @@ void workload_schedule(struct control *control, struct control_workload *workloa
 size_t parse_cost_bytes(struct bytes body)
 {
     size_t commas_count = 0;
-    for (size_t i = 0; i < body.size_bytes; i++)
-        commas_count += body.data[i] == ',';
+    for (size_t at = 0; at < body.size_bytes;) {
+        commas_count += body.data[at] == ',';
+        at = body.data[at] == '"' ? json_skip_string(body, at) : at + 1;
+    }
     return (size_t)max_u64(body.size_bytes, commas_count * VALUE_BYTES);
 }
 
