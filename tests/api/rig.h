@@ -70,6 +70,7 @@ struct rig {
     uint64_t turn; /* Event loop iteration. Advances with each input and each due timer. */
     struct rig_submit submits[RIG_SUBMITS_MAX];
     size_t submits_count;
+    enum core_ack last_ack; /* Of the latest request to the core. */
     uint64_t submits_made_count;
     struct rig_load *load; /* A finished load that has not been reported yet. */
     size_t loads_open_count, logs_open_count;

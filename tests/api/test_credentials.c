@@ -568,6 +568,14 @@ START_TEST(a_response_before_the_end_of_the_body_announces_the_close)
 }
 END_TEST
 
+START_TEST(a_token_is_returned_once_every_live_node_has_it)
+{
+    char token[65];
+    give("alice", "view", "", token);
+    ck_assert_int_eq(rig.last_ack, CORE_ACK_SHOWN);
+}
+END_TEST
+
 START_TEST(credentials_are_listed_without_their_secrets)
 {
     char token[65];
@@ -778,6 +786,7 @@ int main(void)
                         sizeof(detours) / sizeof(detours[0]));
     tcase_add_test(tcase, edit_may_publish_a_port);
     tcase_add_test(tcase, a_revoked_or_expired_credential_is_rejected_and_its_watches_close);
+    tcase_add_test(tcase, a_token_is_returned_once_every_live_node_has_it);
     tcase_add_test(tcase, credentials_are_listed_without_their_secrets);
     tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
                         sizeof(nonsense) / sizeof(nonsense[0]));

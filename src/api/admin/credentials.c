@@ -36,6 +36,8 @@
 #define ACCESS_KEY_BYTES (sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX)
 /* The credential that `shoal kubeconfig` uses by default. */
 #define KUBECONFIG_NAME "admin"
+/* How long a new token is withheld for a node that does not respond. */
+#define ACK_MS 2000
 
 static void set_key(const char *name, char key[static ACCESS_KEY_BYTES])
 {
@@ -139,15 +141,19 @@ void credentials_list(struct api_request *request)
 
 /* ---- Writing */
 
-/* Writes the credential and responds with `response`, of which it takes ownership. */
+/* Writes the credential and responds with `response`, of which it takes ownership. The client may
+ * send a new token to any node at once, and a node checks only its own copy. */
 static void submit(struct api_request *request, enum core_verb verb, const char *name,
                    const json_t *credential, json_t *response)
 {
     char key[ACCESS_KEY_BYTES];
     char *text = credential != NULL ? json_dumps(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     struct core_request core_request = {.verb = verb, .key = key};
-    if (text != NULL)
+    if (text != NULL) {
         core_request.body = bytes_of_string(text);
+        core_request.ack = CORE_ACK_SHOWN;
+        core_request.ack_timeout_ms = ACK_MS;
+    }
     set_key(name, key);
     pending_submit_json(request, &core_request, response);
     free(text);
