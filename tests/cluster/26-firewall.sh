@@ -55,13 +55,16 @@ admitted() {
 }
 
 case_network_policies_are_kept() {
-    local port
+    local port node
     given_cluster
     talkers | machine_exec m1 shoal apply -f -
     await_ready m1 6
     expect_soon_equal 20 "without a policy" 2 admitted outsider db
     db_policy | machine_exec m3 shoal apply -f -
     await_replication
+    for node in $(pods m1 '.items[] | select(.metadata.labels.app == "db") | .spec.nodeName'); do
+        expect_soon_match 20 "the policy on $node" policies machine_exec "$node" nft list tables
+    done
     expect_soon 5 "outsiders are kept out" eval '[[ $(admitted outsider db) == 0 ]]'
     expect_soon_equal 20 "who may, may" 2 admitted web db
     expect_equal "the database begins nothing" 0 "$(admitted db outsider)"

@@ -366,6 +366,8 @@ case_a_canary_goes_step_by_step() {
     machine_exec m1 shoal exec deployment/canary -- /usr/sbin/nginx -s stop </dev/null || true
     expect_soon 20 "it is stopped" _canary_says "canary is stopped: pod canary-"
     expect_soon 10 "an event tells it" eval 'machine_exec m3 shoal get events | grep "CanaryStopped.*pod canary-"'
+    expect_soon_equal 20 "its progress is deleted" "" machine_exec m1 shoal get canaryprogresses -o name
+    await_replication
     machine_exec m1 shoal annotate --overwrite ingress canary shoal.dev/canary-stopped- "shoal.dev/canary-steps=10:1s, 100"
     expect_soon 40 "it begins anew, and ends" _canary_says '100 of 100'
     expect_soon 10 "every machine has the new version" _page_everywhere "version 2"

@@ -60,7 +60,7 @@ case_a_copy_that_boots_without_a_network_yields_to_its_original() {
     machine_link_up "$spare"
     expect_agent_exits "$spare" "copy of a node that is running at $(machine_address m2)"
     machine_spawned m2 agent
-    is_alive_at m1 m2
+    expect_soon 10 "the original is the node" is_alive_at m1 m2
 
     # Once the original is dead, a fresh copy replaces it without a flag.
     machine_power_off m2

@@ -33,7 +33,7 @@ case_a_mangled_token_is_rejected_at_once() {
 }
 
 case_noise_at_the_port_is_counted_and_changes_nothing() {
-    local before status address
+    local before address
     given_cluster
     address=$(machine_address m2)
     before=$(refused_by m2)
@@ -42,8 +42,8 @@ case_noise_at_the_port_is_counted_and_changes_nothing() {
             head -c "$size" /dev/urandom >"/dev/tcp/$0/7600" || true
         done; done' "$address" 2>/dev/null
     expect_soon 10 "m2 counts refusals" eval '(( $(refused_by m2) >= before + 30 ))'
-    status=$(members_alive m2)
-    expect_equal "members" 5 "$status"
+    expect_equal "members" 5 "$(members_not_dead m2)"
+    cluster_await_members m2 5
     then_clean
 }
 

@@ -37,7 +37,8 @@ case_the_key_is_rotated_under_load_and_nobody_is_lost() {
         [[ $(sealing_key m2) != "$old" ]] || fail "m2 still seals with key $old"
     done
     expect_equal "members held dead on the way" "$before" "$(deaths)"
-    expect_equal "members" 5 "$(members_alive m5)"
+    expect_equal "members" 5 "$(members_not_dead m5)"
+    cluster_await_members m5 5
     await_ready m1 10
     # Secrets are sealed only with the newest key. Versions that older keys sealed are shown undecrypted.
     expect_equal "versions of a Secret" "b3Blbi1zZXNhbWU= ! ! !" "$(machine_exec m4 shoal admin history secret db -o json |

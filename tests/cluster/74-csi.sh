@@ -157,6 +157,7 @@ csi_step_a_lost_mount_is_restored() {
     csi_claim lost ReadWriteMany
     csi_pod orphan m3 'persistentVolumeClaim: {claimName: lost}'
     csi_await orphan
+    expect_soon 30 "the shell has started sleep" csi_exec orphan 'pidof sleep'
     csi_exec orphan 'echo kept >/data/file'
     machine_exec m3 sh -c "umount /var/lib/kubelet/pods/$(csi_get .metadata.uid pod orphan)/volumes/*/*/mount"
     csi_exec orphan 'killall sleep' || true # The session ends with the container.
