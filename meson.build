@@ -2,7 +2,7 @@ project('shoal', 'c',
   version: '0.2.0',
   license: 'MIT',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=c17', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  default_options: ['c_std=c17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
 fs = import('fs')
@@ -17,7 +17,7 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wno-format-truncation', '-Wold-style-definition',
   '-fno-common']), language: 'c')
 
-# Hardening flags from the OpenSSF Compiler Options Hardening Guide. scripts/check-hardening checks the release binary.
+# Hardening flags from the OpenSSF Compiler Options Hardening Guide. scripts/checks/hardening checks the release binary.
 add_project_arguments(cc.get_supported_arguments([
   '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection=full', '-mbranch-protection=standard']),
   language: 'c')
@@ -93,7 +93,7 @@ if client_only
 endif
 # A large module lists its sources as `combine ? units : files(...)`. See docs/adr/0150-unity-builds.md.
 combine = get_option('combine_sources')
-generate_unity = find_program('scripts/generate-unity')
+generate_unity = find_program('scripts/generate/unity')
 foreach module : modules
   if combine and fs.read('src' / module / 'meson.build').contains('combine ? units')
     directory = meson.project_source_root() / 'src' / module

@@ -1,36 +1,28 @@
 # Check's default timeout of 4 s is wall-clock time, which is too short on a busy host.
-add_test_setup('patient', is_default: true, env: ['CK_TIMEOUT_MULTIPLIER=5'])
+test_env = {'CK_DEFAULT_TIMEOUT': '60', 'CK_TIMEOUT_MULTIPLIER': '4', 'PYTHONDONTWRITEBYTECODE': '1'}
+# A plain `meson test` runs what needs no privileges and takes little time. See README.md for the suites.
+add_test_setup('unprivileged', is_default: true, env: test_env + {'CK_EXCLUDE_TAGS': 'large root'}, timeout_multiplier: 3,
+  exclude_suites: ['integration', 'replay', 'scenario', 'sim'])
+add_test_setup('all', env: test_env, timeout_multiplier: 3)
 
-check_dep = declare_dependency(dependencies: dependency('check'), link_args: '-Wl,--wrap=_mark_point',
+# There are hundreds of test programs. Their own code is not worth optimizing, and mold links them ten times as fast.
+quick_build_dep = declare_dependency(compile_args: ['-O0', '-U_FORTIFY_SOURCE'],
+  link_args: cc.get_supported_link_arguments('-fuse-ld=mold'))
+check_dep = declare_dependency(dependencies: [dependency('check'), quick_build_dep], link_args: '-Wl,--wrap=_mark_point',
   link_with: static_library('mark_point', 'lib/mark_point.c'))
-
-if client_only
-  subdir('cli/compose')
-  subdir('cli')
-  subdir_done()
-endif
-
 worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
   link_args: '-Wl,--wrap=worker_start,--wrap=worker_stop')
 
-# A small cluster of complete cores, which the tests of several modules use.
-step_test_lib = static_library('step_test', 'core/step/cluster.c', dependencies: [step_dep, check_dep])
-
-# The unit tests mirror src/.
-foreach module : modules
-  if fs.exists(module / 'meson.build')
-    subdir(module)
-  endif
-endforeach
-if fs.exists('fuzz/meson.build')
-  subdir('fuzz')
+subdir('unit')
+if client_only
+  subdir_done()
 endif
-subdir('load')
-subdir('planted')
+subdir('sim')
+subdir('fuzz')
 subdir('bench')
-test('conformance/harness', find_program('python3'), args: [files('conformance/test_harness.py')],
-  suite: 'unit', timeout: 60, env: {'PYTHONDONTWRITEBYTECODE': '1'})
-test('lib/check_order', find_program('python3'), args: [files('lib/test_check_order.py')],
-  suite: 'unit', timeout: 60, env: {'PYTHONDONTWRITEBYTECODE': '1'})
-test('lib/record', find_program('python3'), args: [files('lib/test_record.py')],
-  suite: 'unit', timeout: 60, env: {'PYTHONDONTWRITEBYTECODE': '1'})
+subdir('bench/load')
+subdir('cluster/planted')
+
+foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_record.py']
+  test(script, find_program('python3'), args: files(script), suite: 'unit', timeout: 60)
+endforeach

@@ -57,4 +57,4 @@ jobs:
         env:
           PART: ${{ matrix.part }}
       - if: always()
-        run: tail -n 1 tests/nightly/results.tsv >>"$GITHUB_STEP_SUMMARY"
+        run: tail -n 1 tests/release/results.tsv >>"$GITHUB_STEP_SUMMARY"

@@ -1,7 +1,7 @@
 /* The core: the pure, deterministic state machine of one Shoal node. All input arrives through
  * `core_step`. The driver must also call it with EVENT_TIMER no later than `core_deadline`. After
  * startup, all other functions are queries; those that take a mutable core only fill its caches.
- * scripts/check-core-input lists them.
+ * scripts/checks/core-input lists them.
  *
  * The core performs no I/O, reads no clock, uses no entropy and has no globals: the same config and
  * events produce the same effects, byte for byte. Its two drivers are the agent and the simulator.

@@ -11,6 +11,7 @@ SHOAL_BUILD_SIM=${SHOAL_BUILD_SIM:-$SHOAL_ROOT/build-sim}
 SHOAL_BUILD_CLANG=${SHOAL_BUILD_CLANG:-$SHOAL_ROOT/build-clang}
 # The binary under test. Override it to test a sanitizer build or a downloaded release.
 SHOAL_BIN=${SHOAL_BIN:-$SHOAL_BUILD_RELEASE/src/cmd/shoal}
+SHOAL_SIM=${SHOAL_SIM:-$SHOAL_BUILD_RELEASE/tests/sim/shoal-sim}
 export LC_ALL=C.UTF-8
 
 if [[ -t 1 && -z ${NO_COLOR:-} ]]; then

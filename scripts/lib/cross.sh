@@ -30,7 +30,7 @@ build_release_for() {
 release_sbom() {
     local -a sysroot=()
     [[ $1 == "$(dpkg --print-architecture)" ]] || sysroot=("$(_cross_root "$1")")
-    "$SHOAL_ROOT/scripts/sbom" "${@:2}" "$(release_dir "$1")" "${sysroot[@]}"
+    "$SHOAL_ROOT/scripts/release/sbom" "${@:2}" "$(release_dir "$1")" "${sysroot[@]}"
 }
 
 # emulate ARCHITECTURE PROGRAM [ARGUMENT]...: runs a cross-compiled program under QEMU.

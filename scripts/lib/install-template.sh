@@ -14,7 +14,7 @@
 {
     set -eu
 
-    # scripts/sign-release fills in these values.
+    # scripts/release/sign fills in these values.
     version='@VERSION@'
     url='@URL@'
     key='@KEY@'

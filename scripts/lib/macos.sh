@@ -27,7 +27,7 @@ build_macos_client() {
 }
 
 # macos_sbom ARCHITECTURE [--licenses]: like release_sbom.
-macos_sbom() { "$SHOAL_ROOT/scripts/sbom" "${@:2}" "$(macos_dir "$1")" "$(_macos_root "$1")"; }
+macos_sbom() { "$SHOAL_ROOT/scripts/release/sbom" "${@:2}" "$(macos_dir "$1")" "$(_macos_root "$1")"; }
 
 # build_macos_libraries ARCHITECTURE
 build_macos_libraries() {

@@ -43,7 +43,7 @@ packages_unpack() {
 }
 
 # packages_unpack_for ARCHITECTURE DIR NAME...: unpacks packages of another architecture, with their dependencies. The
-# host's package lists are not changed. The .deb files stay in var/cache/apt/archives for scripts/sbom.
+# host's package lists are not changed. The .deb files stay in var/cache/apt/archives for scripts/release/sbom.
 packages_unpack_for() {
     local architecture=$1 dir=$2 names
     names=$(IFS=, && printf '%s' "${*:3}")

@@ -224,8 +224,6 @@ static int run_command(struct cli *cli, const struct cli_command *command,
     struct cli_arguments arguments;
     struct error error = ERROR_INIT;
     const char *name = NULL;
-    if (command->main != NULL && before->given_count == 0)
-        return command->main(argc, argv);
     arguments_init(&arguments, command);
     arguments_register(&arguments, command->options);
     if (command->remote)

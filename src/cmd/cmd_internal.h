@@ -8,7 +8,7 @@
 extern const struct cli_option agent_command_options[];
 extern const struct cli_command command_doctor, command_install, command_shutdown,
     command_uninstall;
-extern const struct cli_command command_agent, command_token, command_sim;
+extern const struct cli_command command_agent, command_token;
 
 #define DOCTOR_IMAGE_DEFAULT "python:3.12-slim"
 /* Implements `shoal doctor --gpu`, and returns the exit code. */

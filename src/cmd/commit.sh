@@ -8,7 +8,7 @@ tree=$1
 in_tree() { git --no-optional-locks --git-dir="$tree/.git" --work-tree="$tree" "$@" 2>/dev/null; }
 
 if commit=$(in_tree rev-parse --verify HEAD); then
-    changes=$(in_tree status --porcelain --untracked-files=no -- ':(top,exclude)tests/nightly/results.tsv')
+    changes=$(in_tree status --porcelain --untracked-files=no -- ':(top,exclude)tests/release/results.tsv')
     printf '%.12s%s\n' "$commit" "${changes:+-dirty}"
 elif [ "${archived#?Format}" = "$archived" ]; then
     printf '%.12s\n' "$archived"

@@ -1,4 +1,4 @@
-/* The entry point of the `shoal` binary: the agent, the client commands, the simulator, and the
+/* The entry point of the `shoal` binary: the agent, the client commands, and the
  * agent's child processes (shim, ingress proxy, API proxy and builder). */
 #include "agent/backup.h"
 #include "build/builder.h"
@@ -9,9 +9,13 @@
 
 int main(int argc, char **argv)
 {
-    static const struct cli_command *const commands[] = {
-        &command_agent,  &command_install, &command_shutdown, &command_uninstall,
-        &command_doctor, &command_token,   &command_sim,      NULL};
+    static const struct cli_command *const commands[] = {&command_agent,
+                                                         &command_install,
+                                                         &command_shutdown,
+                                                         &command_uninstall,
+                                                         &command_doctor,
+                                                         &command_token,
+                                                         NULL};
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
         .agent_binary = "/proc/self/exe",

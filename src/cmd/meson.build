@@ -1,4 +1,4 @@
-# The shoal executable. Everything except main() is in a library, so that tests/cmd can link it.
+# The shoal executable. Everything except main() is in a library, so that tests/unit/cmd can link it.
 cmd_inc = include_directories('.')
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]
 commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
@@ -10,7 +10,7 @@ if client_only
   subdir_done()
 endif
 
-cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, sim_dep, uv_dep]
+cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, uv_dep]
 service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])
 pods_service = custom_target('pods_service.h', input: 'shoal-pods.service', output: 'pods_service.h',
@@ -28,7 +28,6 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'installation.c',
     'local_agent.c',
     'shutdown.c',
-    'sim.c',
     'token.c',
     'transport.c',
     'transport_tunnel.c',
@@ -37,7 +36,7 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
   include_directories: cmd_inc, dependencies: cmd_deps, c_args: cmd_args)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, dependencies: cmd_deps)
 
-# scripts/sbom reads the link map to find the libraries that the static binary contains.
+# scripts/release/sbom reads the link map to find the libraries that the static binary contains.
 static_args = ['-static-pie', '-Wl,-Map=' + meson.current_build_dir() / 'shoal.map']
 shoal_exe = executable('shoal', files('build_info.c', 'main.c'),
   dependencies: [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, xcrypt_dep, yaml_dep,

@@ -2,7 +2,7 @@ model_inc = include_directories('include')
 model_protobuf_schema = custom_target('protobuf_schema',
   input: '../../proto/kubernetes.schema',
   output: 'protobuf_schema.c',
-  command: [find_program('../../scripts/generate-protobuf'), '@INPUT@', '@OUTPUT@'],
+  command: [find_program('../../scripts/generate/protobuf'), '@INPUT@', '@OUTPUT@'],
   depend_files: files('../../scripts/lib/kubernetes_schema.py'))
 model_lib = static_library('model', model_protobuf_schema,
   combine ? units : files(

@@ -1,4 +1,4 @@
-/* The `shoal sim` command: parses options, runs each seed, and prints the result. */
+/* The `shoal-sim` command: parses options, runs each seed, and prints the result. */
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 #include "sim/sim.h"
 
 static const char usage[] =
-    "Usage: shoal sim [--nodes N] [--seed S | --first-seed S --seeds COUNT] [options]\n\n"
+    "Usage: shoal-sim [--nodes N] [--seed S | --first-seed S --seeds COUNT] [options]\n\n"
     "Simulates a cluster in virtual time, using the same core and API as the agent. Injects user "
     "writes\n"
     "and faults, and checks the system's invariants throughout.\n\n"
@@ -72,7 +72,7 @@ static int bad_value(const char *option, const char *value)
 {
     (void)fprintf(
         stderr,
-        "shoal sim: --%s: '%s' is not a number in the allowed range; see shoal sim --help\n",
+        "shoal-sim: --%s: '%s' is not a number in the allowed range; see shoal-sim --help\n",
         option, value);
     return 2;
 }
@@ -143,7 +143,7 @@ static FILE *open_output(const char *path)
 {
     FILE *file = fopen(path, "we");
     if (file == NULL)
-        (void)fprintf(stderr, "shoal sim: cannot write %s: %s\n", path, strerror(errno));
+        (void)fprintf(stderr, "shoal-sim: cannot write %s: %s\n", path, strerror(errno));
     else
         (void)setvbuf(file, NULL, _IOLBF, 0); /* Shows the progress of a long run. */
     return file;
@@ -152,7 +152,7 @@ static FILE *open_output(const char *path)
 static int bad_faults(const char *value)
 {
     (void)fprintf(stderr,
-                  "shoal sim: --faults: '%s' is not swarm, all, none or a list of kinds; see shoal "
+                  "shoal-sim: --faults: '%s' is not swarm, all, none or a list of kinds; see shoal "
                   "sim --help\n",
                   value);
     return 2;
@@ -271,7 +271,7 @@ static int take_option(struct command *command, int id, const char *value)
         (void)fputs(usage, stdout);
         return 0;
     default:
-        (void)fputs("see shoal sim --help\n", stderr);
+        (void)fputs("see shoal-sim --help\n", stderr);
         return 2;
     }
 }
@@ -290,7 +290,7 @@ static void print_faults(uint32_t faults)
 
 static void print_replay(const struct sim_options *options)
 {
-    (void)printf("replay: shoal sim --nodes %" PRIu32 " --seed %" PRIu64 " --duration %" PRIu32
+    (void)printf("replay: shoal-sim --nodes %" PRIu32 " --seed %" PRIu64 " --duration %" PRIu32
                  " --loss %" PRIu32 " --faults ",
                  options->nodes, options->seed, options->duration_ms / 1000,
                  options->loss_ppm / 10000);
@@ -400,7 +400,7 @@ int sim_main(int argc, char **argv)
             return result;
     }
     if (optind < argc) {
-        (void)fprintf(stderr, "shoal sim: unexpected argument '%s'; see shoal sim --help\n",
+        (void)fprintf(stderr, "shoal-sim: unexpected argument '%s'; see shoal-sim --help\n",
                       argv[optind]);
         return 2;
     }

@@ -1,7 +1,7 @@
 # A single-process benchmark. Run it with `meson test --benchmark`.
-benchmark('state', executable('bench-state', 'state.c', link_with: step_test_lib, include_directories: include_directories('../core/step'),
+benchmark('state', executable('bench-state', 'state.c', link_with: step_test_lib, include_directories: include_directories('../unit/core/step'),
     dependencies: [step_dep, check_dep, disk_dep], c_args: gnu_source, build_by_default: false), timeout: 600)
 # scripts/bench runs these programs.
 executable('bench-placement', 'placement.c', dependencies: controllers_dep)
 executable('bench-runtime', 'runtime.c', link_whole: runtime_rig, c_args: runtime_test_args,
-  include_directories: [runtime_test_inc, include_directories('../node/runtime')], dependencies: runtime_test_deps)
+  include_directories: [runtime_test_inc, include_directories('../unit/node/runtime')], dependencies: runtime_test_deps)

@@ -1,7 +1,7 @@
 /* Measures what it costs a new node to receive a large state from a peer: CPU time per record, and
- * heap per assignment and per object. Two cores (tests/core/step/cluster.h) run in one process with
- * real encodings and a real disk, but without sealing or a network. The new node behaves as in a
- * 64-node cluster: it knows all nodes and evaluates all workloads. Results depend on the host and
+ * heap per assignment and per object. Two cores (tests/unit/core/step/cluster.h) run in one process
+ * with real encodings and a real disk, but without sealing or a network. The new node behaves as in
+ * a 64-node cluster: it knows all nodes and evaluates all workloads. Results depend on the host and
  * are meaningless under a sanitizer.
  *
  *     meson test --benchmark state --verbose

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2119 # The case needs no further definitions.
-# The Gateway API, with the manifests of docs/how-to/gateway-api.md. tests/nightly/gateway covers the routing in detail.
+# The Gateway API, with the manifests of docs/how-to/gateway-api.md. tests/release/gateway covers the routing in detail.
 source "$SHOAL_ROOT/tests/lib/gateway.sh"
 
 # gateway_guide NAME...: prints the guide's manifests with these names.

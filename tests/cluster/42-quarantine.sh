@@ -1,14 +1,14 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034,SC2317 # Conditions are passed to expect_soon as strings.
-# An object that crashes agents is quarantined, and the cluster survives. The agents are built from tests/planted.
+# An object that crashes agents is quarantined, and the cluster survives. The agents are built from tests/cluster/planted.
 
 # given_planted_cluster: three agents that are restarted a second after they fail, as systemd does, and three pods of
 # the Deployment "good". The next case gets a new cluster.
 given_planted_cluster() {
     local name
-    quietly "$MACHINES_DIR/planted.log" flock "$SHOAL_BUILD_RELEASE" ninja -C "$SHOAL_BUILD_RELEASE" tests/planted/shoal-planted
+    quietly "$MACHINES_DIR/planted.log" flock "$SHOAL_BUILD_RELEASE" ninja -C "$SHOAL_BUILD_RELEASE" tests/cluster/planted/shoal-planted
     discard_cluster
-    SHOAL_BIN=$SHOAL_BUILD_RELEASE/tests/planted/shoal-planted machines_make 3
+    SHOAL_BIN=$SHOAL_BUILD_RELEASE/tests/cluster/planted/shoal-planted machines_make 3
     cluster_start 3
     cluster_load_image "$SHOAL_CACHE/images/web-1.tar"
     for name in m1 m2 m3; do

@@ -136,7 +136,7 @@ case_a_second_implementation_opens_what_agents_send() {
     local captured=$MACHINES_DIR/captured said pid name
     local -a states=()
     given_disposable_cluster
-    nsenter -t "$(_machine_pid m2)" --net python3 "$SHOAL_ROOT/tests/format/wire/live.py" capture 6 7600 "$captured" &
+    nsenter -t "$(_machine_pid m2)" --net python3 "$SHOAL_ROOT/tests/unit/format/wire/live.py" capture 6 7600 "$captured" &
     pid=$!
     expect_soon 10 "the capture begins" test -e "$captured"
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
@@ -146,7 +146,7 @@ case_a_second_implementation_opens_what_agents_send() {
     wait "$pid"
     (umask 077 && machine_exec m1 cat /var/lib/shoal/key >"$MACHINES_DIR/key")
     for name in $(cluster_names); do states+=("$(machine_dir "$name")/disk/var-lib-shoal/state.mdb"); done
-    said=$(python3 "$SHOAL_ROOT/tests/format/wire/live.py" open "$MACHINES_DIR/key" "$captured" "${states[@]}") || fail "$said"
+    said=$(python3 "$SHOAL_ROOT/tests/unit/format/wire/live.py" open "$MACHINES_DIR/key" "$captured" "${states[@]}") || fail "$said"
     expect_match "what it read" 'datagrams of 5 nodes:.* ack=[1-9].* assignment=[1-9].* member=[1-9].* ping=[1-9]' "$said"
     expect_match "what it verified" '; [1-9][0-9]* records verified, 0 wrong' "$said"
     machine_exec m1 shoal delete deployment web

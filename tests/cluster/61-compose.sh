@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# `shoal up` and `shoal down`. tests/nightly/compose-apps compares them with Docker Compose.
+# `shoal up` and `shoal down`. tests/release/compose-apps compares them with Docker Compose.
 # shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 
 # compose_write PROJECT: replaces the project's file with stdin. SLEEPER stands for a service that does nothing, and
@@ -54,7 +54,7 @@ YAML
     then_clean
 }
 
-# tests/nightly/compose-revisions has the slower checks.
+# tests/release/compose-revisions has the slower checks.
 case_a_failed_up_returns_to_the_version_that_ran() {
     local project=$MACHINES_DIR/shared/back
     given_cluster

@@ -13,7 +13,7 @@ case_every_example_becomes_ready() {
     local file
     local -a files=()
     given_cluster
-    # Skip database.yaml, whose image is built and run by tests/nightly/shop, and mlflow.yaml, whose image is in a
+    # Skip database.yaml, whose image is built and run by tests/release/shop, and mlflow.yaml, whose image is in a
     # registry.
     for file in "$SHOAL_ROOT"/examples/*.yaml; do [[ $file == */@(database|mlflow).yaml ]] || files+=("$file"); done
     for file in "${files[@]}"; do

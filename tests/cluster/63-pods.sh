@@ -231,7 +231,7 @@ _limits() {
             $(strings /proc/1/environ | sed -n s/^MIB=//p)'
 }
 
-# tests/nightly/confinement does this with cgroup v2 on every host.
+# tests/release/confinement does this with cgroup v2 on every host.
 case_a_pod_is_resized_in_place() {
     local pod
     given_cluster

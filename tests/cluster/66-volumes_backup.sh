@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Off-site backup to a directory. tests/nightly/backup covers S3 and the loss of all nodes.
+# Off-site backup to a directory. tests/release/backup covers S3 and the loss of all nodes.
 
 # _restic_restores STORAGE NAME: writes the latest backup of the diary to $MACHINES_DIR/shared/NAME, without Shoal.
 _restic_restores() {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Dedicated file systems (docs/adr/0191). tests/nightly/large-volumes has the trials at full size.
+# Dedicated file systems (docs/adr/0191). tests/release/large-volumes has the trials at full size.
 # shellcheck disable=SC2016 # The programs in single quotes run in the pod.
 
 # The pod adds a line to /data/log at each start. It begins with the image's /bin in the volume.

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Replicas of volumes, and manual failover (docs/adr/0084). tests/nightly/failover covers automatic failover.
+# Replicas of volumes, and manual failover (docs/adr/0084). tests/release/failover covers automatic failover.
 
 # has_replica_since NODE MS
 has_replica_since() {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# CronJobs. Schedules are tested in tests/model and tests/core/controllers, which need not wait for real minutes. Uses
+# CronJobs. Schedules are tested in tests/unit/model and tests/unit/core/controllers, which need not wait for real minutes. Uses
 # kubectl as in 77-kubectl.sh. That version predates batch/v1 CronJobs, so it can show them but not create Jobs from
 # them.
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Pipelines. Order, conditions and failures are tested in tests/core/controllers.
+# Pipelines. Order, conditions and failures are tested in tests/unit/core/controllers.
 
 case_a_pipeline_deploys_what_is_good_enough() {
     local runs

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # sources_serve sets the variables.
-# Source volumes. tests/nightly/sources covers slow links, faults, policies and S3.
+# Source volumes. tests/release/sources covers slow links, faults, policies and S3.
 source "$SHOAL_ROOT/tests/lib/sources.sh"
 
 case_a_source_is_fetched_once_and_stays_in_its_namespace() {

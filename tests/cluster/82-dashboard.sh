@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
-# The dashboard's address and sessions. tests/nightly/dashboard tests the page in a browser.
+# The dashboard's address and sessions. tests/release/dashboard tests the page in a browser.
 
 # _dashboard_request NODE PATH TOKEN [CURL-ARGUMENT...]
 _dashboard_request() {

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 # Compares what a container can access with what crun allows under Docker's defaults.
 
-# _reach_of_docker NAME CAPABILITIES: runs tests/node/runtime/reach.c under crun on m1, and saves its output as
+# _reach_of_docker NAME CAPABILITIES: runs tests/unit/node/runtime/reach.c under crun on m1, and saves its output as
 # docker.NAME.
 _reach_of_docker() {
     local dir=$MACHINES_DIR/shared/reach
@@ -56,7 +56,7 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
     dir=$MACHINES_DIR/shared/reach
     crun_prepare
     mkdir -p "$dir"
-    gcc -O1 -static -D_GNU_SOURCE -o "$dir/reach" "$SHOAL_ROOT/tests/node/runtime/reach.c"
+    gcc -O1 -static -D_GNU_SOURCE -o "$dir/reach" "$SHOAL_ROOT/tests/unit/node/runtime/reach.c"
     # Record the node's namespaces, so that the program can recognize them.
     machine_exec m1 bash -c 'readlink /proc/self/ns/*' >"$dir/node"
     _reach_compare >"$dir/more"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
-# A node that is low on memory reports it, and evicts pods. tests/nightly/memory-pressure exhausts a whole machine.
+# A node that is low on memory reports it, and evicts pods. tests/release/memory-pressure exhausts a whole machine.
 
 # _holder NAME MEGABYTES PRIORITY_CLASS RESOURCES: prints a pod whose dd blocks on the pipe while it holds its buffer.
 # Without fullblock, a signal would end the read early, and the buffer would stay partly unused.

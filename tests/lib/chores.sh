@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034,SC2154 # The user's shell expands the commands. The caller shares variables with this file.
-# The chores of tests/nightly/first-month. They take their commands from the guides, and must work in any order.
+# The chores of tests/release/first-month. They take their commands from the guides, and must work in any order.
 # $home is the user's directory, $project is the guestbook's, and $dir/guests lists the rows that the database must have.
 
 CHORES=(change-value roll-back undo-rollout rotate-secret explain-crash read-old-logs grant-access nightly-job add-node

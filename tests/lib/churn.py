@@ -1,4 +1,4 @@
-"""Creates, changes and deletes objects at a steady rate through the agents' Unix sockets, for tests/nightly/soak.
+"""Creates, changes and deletes objects at a steady rate through the agents' Unix sockets, for tests/release/soak.
 
     churn.py SOCKET...
 

@@ -1,4 +1,4 @@
-"""Implements tests/nightly/compose-model. Usage: compose_model.py SHOAL DOCKER_COMPOSE [DIRECTORY...]"""
+"""Implements tests/release/compose-model. Usage: compose_model.py SHOAL DOCKER_COMPOSE [DIRECTORY...]"""
 
 import json
 import re
@@ -62,7 +62,7 @@ def compare(directory, words=()):
 
 def projects(archive):
     """Yields the title, the words and the files of each project. test_projects.c describes the format."""
-    for text in re.split(r"^=== ", (ROOT / "tests/cli/compose" / archive).read_text(), flags=re.M)[1:]:
+    for text in re.split(r"^=== ", (ROOT / "tests/unit/cli/compose" / archive).read_text(), flags=re.M)[1:]:
         title, *lines = text.splitlines()
         words, files, name = [], {}, "compose.yaml"
         for line in lines:

@@ -1,4 +1,4 @@
-/* Stands in for libcuda and libnvidia-ml in tests/nightly/gpu. GPU 0 is whole, and GPU 1 has two
+/* Stands in for libcuda and libnvidia-ml in tests/release/gpu. GPU 0 is whole, and GPU 1 has two
  * MIG slices. A device's handle is 1 + its index, or SLICE + its index for a slice. */
 #include <stdint.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-"""Prints the memory series of tests/nightly/soak, and exits with 1 unless each one levels off.
+"""Prints the memory series of tests/release/soak, and exits with 1 unless each one levels off.
 
     plateau.py DURATION_SECONDS <SAMPLES
 

@@ -1,4 +1,4 @@
-"""Counts the primes below ten million for tests/nightly/dask-ray: primes.py dask|ray
+"""Counts the primes below ten million for tests/release/dask-ray: primes.py dask|ray
 
 The tasks of the second half wait for the file /shared/continue, so that the test can cut the power while every worker is
 in a task and holds results. Each task appends "SEGMENT POD" to /shared/started.

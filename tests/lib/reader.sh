@@ -9,7 +9,7 @@ publish_release() {
     mkdir "$dir/mirror/release"
     tar -C "$MACHINES_DIR/bin" --transform "s|^|$name/|" -c shoal | gzip -1 >"$dir/mirror/release/$name.tar.gz"
     ssh-keygen -q -t ed25519 -N '' -f "$MACHINES_DIR/release-key"
-    "$SHOAL_ROOT/scripts/sign-release" "$dir/mirror/release" "$MACHINES_DIR/release-key" http://releases.example.com/release
+    "$SHOAL_ROOT/scripts/release/sign" "$dir/mirror/release" "$MACHINES_DIR/release-key" http://releases.example.com/release
     resolve releases.example.com m5
 }
 

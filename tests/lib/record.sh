@@ -4,11 +4,11 @@
 # The columns are part, commit, date (UTC), duration_s, result and detail. The result is `passed`, `failed`,
 # `interrupted` or `needs-release`. A commit ends in `+` if the checkout had other changes than to the record.
 
-RECORD=${SHOAL_RECORD:-$SHOAL_ROOT/tests/nightly/results.tsv}
+RECORD=${SHOAL_RECORD:-$SHOAL_ROOT/tests/release/results.tsv}
 RECORD_NEEDS_RELEASE=77 # The exit status of a part that cannot run until there is a previous release.
 
 _record_git() { git -c safe.directory='*' -C "$SHOAL_ROOT" "$@"; }
-_record_sources=(-- . ':!tests/nightly/results.tsv')
+_record_sources=(-- . ':!tests/release/results.tsv')
 
 # record_commit: prints the commit under test.
 record_commit() {

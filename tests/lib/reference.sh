@@ -44,7 +44,7 @@ reference_start() {
     await 300 reference_get "$1" /api/v1/namespaces/default/serviceaccounts/default
 }
 
-# reference_install_kubelet MACHINE: copies the programs that tests/kubelet/boot-kubelet.sh needs to the machine.
+# reference_install_kubelet MACHINE: copies the programs that tests/compat/kubelet/boot-kubelet.sh needs to the machine.
 reference_install_kubelet() {
     local programs containerd=$SHOAL_CACHE/containerd/usr
     programs=$(machine_dir "$1")/disk/var-lib-shoal/bin
@@ -62,5 +62,5 @@ reference_add_node() {
     machine_exec "$1" sh -c 'echo nameserver 10.77.0.1 >/etc/resolv.conf'
     cp -- "$reference_programs/kube-scheduler" "$dir/"
     machine_spawn "$1" scheduler "$dir/kube-scheduler" --kubeconfig "$dir/kubeconfig" --leader-elect=false --secure-port 0
-    machine_spawn "$1" kubelet bash "$SHOAL_ROOT/tests/kubelet/boot-kubelet.sh" "$2" --kubeconfig "$dir/kubeconfig" --address 0.0.0.0
+    machine_spawn "$1" kubelet bash "$SHOAL_ROOT/tests/compat/kubelet/boot-kubelet.sh" "$2" --kubeconfig "$dir/kubeconfig" --address 0.0.0.0
 }

@@ -1,4 +1,4 @@
-/* Slow disks for tests/nightly/slowness, which links this file into the binary with --wrap. Every
+/* Slow disks for tests/release/slowness, which links this file into the binary with --wrap. Every
  * flush takes as many more milliseconds as /etc/shoal/flush-ms says. A slow flush on a process's
  * main thread is noted in /etc/shoal/blocked, with the process's first argument. */
 #define _GNU_SOURCE

@@ -2,7 +2,7 @@
 
     source_server.py DIRECTORY PORT [CERTIFICATE KEY]
 
-Large files are redirected to a second server on PORT + 1, as the Hub does. tests/nightly/sources checks that
+Large files are redirected to a second server on PORT + 1, as the Hub does. tests/release/sources checks that
 huggingface_hub accepts this Hub. A path with "private" in it needs the bearer token "secret". Prints "PORT PATH BYTES
 AUTHORIZATION" for each response. The file DIRECTORY/fault selects a fault for the contents of files:
 

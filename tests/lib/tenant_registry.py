@@ -1,4 +1,4 @@
-"""A registry with honest and hostile repositories, for tests/nightly/tenants: tenant_registry.py PORT
+"""A registry with honest and hostile repositories, for tests/release/tenants: tenant_registry.py PORT
 
 The images have no programs, and serve as image volumes. Only `private` needs a password. Prints each blob that it sends."""
 

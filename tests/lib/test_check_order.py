@@ -1,4 +1,4 @@
-"""Tests scripts/check-order on a small source tree."""
+"""Tests scripts/checks/order on a small source tree."""
 
 import pathlib
 import shutil
@@ -17,8 +17,8 @@ def define(name, body=""):
 class CheckOrder(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.write("scripts/check-order.allow", "")
-        shutil.copy(ROOT / "scripts/check-order", self.root / "scripts")
+        self.write("scripts/checks/order.allow", "")
+        shutil.copy(ROOT / "scripts/checks/order", self.root / "scripts/checks")
         self.write("src/README.md", "| `core/step` | |\n| `core/store` | |\n")
         self.write("src/core/step/step.c", define("step", "store();"))
         self.write("src/core/store/store.c", define("store"))
@@ -32,7 +32,7 @@ class CheckOrder(unittest.TestCase):
         (self.root / path).write_text(text)
 
     def run_check(self, *arguments):
-        return subprocess.run([self.root / "scripts/check-order", *arguments], capture_output=True, text=True)
+        return subprocess.run([self.root / "scripts/checks/order", *arguments], capture_output=True, text=True)
 
     def assert_passes(self, *arguments):
         result = self.run_check(*arguments)

@@ -14,10 +14,10 @@ COPIED = ["scripts/nightly", "scripts/lib/common.sh", "scripts/lib/packages.sh",
 SCRIPTS = {
     "scripts/deps": "",
     "scripts/build-web-image": "",
-    "tests/nightly/x-good": "echo 'record: 3 rows'; echo '2 passed, 0 failed'",
-    "tests/nightly/x-mixed": "test -e build-fixed",
-    "tests/nightly/x-upgrade": "exit 77",
-    "tests/nightly/y-slow": "trap 'exit 130' INT; echo >build-started; while sleep 0.05; do :; done",
+    "tests/release/x-good": "echo 'record: 3 rows'; echo '2 passed, 0 failed'",
+    "tests/release/x-mixed": "test -e build-fixed",
+    "tests/release/x-upgrade": "exit 77",
+    "tests/release/y-slow": "trap 'exit 130' INT; echo >build-started; while sleep 0.05; do :; done",
 }
 
 
@@ -53,7 +53,7 @@ class Record(unittest.TestCase):
         return subprocess.run([self.root / "scripts/nightly", *arguments], env=self.environment, capture_output=True, text=True)
 
     def rows(self, *columns):
-        header, *rows = [line.split("\t") for line in (self.root / "tests/nightly/results.tsv").read_text().splitlines()]
+        header, *rows = [line.split("\t") for line in (self.root / "tests/release/results.tsv").read_text().splitlines()]
         return [" ".join(row[header.index(column)] for column in columns) for row in rows]
 
     def test_every_result_is_recorded(self):
@@ -104,7 +104,7 @@ class Record(unittest.TestCase):
 
     def test_unknown_parts_are_rejected_before_anything_runs(self):
         self.assertIn("no part matches 'z'", self.nightly("x-good", "z").stderr)
-        self.assertFalse((self.root / "tests/nightly/results.tsv").exists())
+        self.assertFalse((self.root / "tests/release/results.tsv").exists())
 
 
 if __name__ == "__main__":

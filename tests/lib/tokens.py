@@ -1,4 +1,4 @@
-"""Clients of service account tokens for tests/nightly/rotation. Needs Debian's python3-jwt.
+"""Clients of service account tokens for tests/release/rotation. Needs Debian's python3-jwt.
 
 tokens.py poll DIRECTORY SECONDS HOST...   calls the hosts in turn, and prints "ok" or the failure of each call. Reads the
                                            token and the CA from the directory again after that many seconds

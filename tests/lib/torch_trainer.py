@@ -1,4 +1,4 @@
-"""Trains a small model for tests/nightly/torchrun-failover, and resumes from the checkpoint in /shared if there is one."""
+"""Trains a small model for tests/release/torchrun-failover, and resumes from the checkpoint in /shared if there is one."""
 import os
 import time
 

@@ -1,4 +1,4 @@
-"""Joins the process group for tests/nightly/torchrun, and prints a sum that depends on every rank."""
+"""Joins the process group for tests/release/torchrun, and prints a sum that depends on every rank."""
 import os
 
 import torch

@@ -1,4 +1,4 @@
-"""Fills /data and keeps changing it, for tests/nightly/large-volumes: writers.py sqlite MIB | files COUNT
+"""Fills /data and keeps changing it, for tests/release/large-volumes: writers.py sqlite MIB | files COUNT
 
 If /data is filled already, checks that it is complete and of one instant instead."""
 import os

@@ -1,4 +1,4 @@
-sim_run = executable('sim-run', 'run.c', dependencies: [sim_dep])
+sim_run = executable('shoal-sim', 'run.c', dependencies: [sim_dep])
 test('sim/small', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '4', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/alone', sim_run, args: ['--nodes', '1', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/pair', sim_run, args: ['--nodes', '2', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)

@@ -1,4 +1,4 @@
-/* Builds `shoal sim` as a standalone program, so that it can run under sanitizers. */
+/* The simulator as a program. It is not part of the shoal binary. */
 #include "sim/sim.h"
 
 int main(int argc, char **argv)

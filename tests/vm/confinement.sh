@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs in the virtual machine of tests/nightly/confinement. The argument is 1 if the kernel has AppArmor.
+# Runs in the virtual machine of tests/release/confinement. The argument is 1 if the kernel has AppArmor.
 # shellcheck disable=SC2016 # The pods expand their scripts.
 set -u
 

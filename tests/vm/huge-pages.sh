@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs in the virtual machine of tests/nightly/huge-pages. The argument is the cgroup version of the hugetlb controller.
+# Runs in the virtual machine of tests/release/huge-pages. The argument is the cgroup version of the hugetlb controller.
 # shellcheck disable=SC2016 # The pods expand their scripts.
 set -u
 

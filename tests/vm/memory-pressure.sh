@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs in the virtual machine of tests/nightly/memory-pressure.
+# Runs in the virtual machine of tests/release/memory-pressure.
 set -u
 
 say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The guest of tests/nightly/power-cut: power-cut.sh ROUND OPERATION FILESYSTEM. Agents a and b each have a network namespace
+# The guest of tests/release/power-cut: power-cut.sh ROUND OPERATION FILESYSTEM. Agents a and b each have a network namespace
 # and a disk, so that a sync of one does not cover the other. The script checks every promise of earlier rounds
 # (/promises), then prints new ones as lines that start with "promise" until the host cuts the power.
 set -u

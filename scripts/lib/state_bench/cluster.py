@@ -1,4 +1,4 @@
-"""A cluster with a large state: the measured agents, and load nodes that only pretend to run pods (tests/load)."""
+"""A cluster with a large state: the measured agents, and load nodes that only pretend to run pods (tests/bench/load)."""
 
 import json
 import os
@@ -41,7 +41,7 @@ cpu_busy.before = (0, 0)
 
 
 class Loader(fleets.Machine):
-    """A load node (tests/load), which owns all pods of some Deployments but runs no containers. Many share one
+    """A load node (tests/bench/load), which owns all pods of some Deployments but runs no containers. Many share one
     machine."""
 
     def __init__(self, run_dir, number, index, deployments):

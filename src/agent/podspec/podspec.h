@@ -1,6 +1,6 @@
 /* Translates a pod spec and its image configurations into the runtime's pod description. Everything
  * except pod_images.c is pure, so that tests can check that the runtime accepts every valid
- * manifest (tests/agent). */
+ * manifest (tests/unit/agent). */
 #ifndef SHOAL_AGENT_PODSPEC_PODSPEC_H
 #define SHOAL_AGENT_PODSPEC_PODSPEC_H
 

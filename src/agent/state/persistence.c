@@ -265,7 +265,7 @@ static void on_commit_retry(uv_timer_t *timer)
     if (agent->state->filling_ring.size_bytes > 0) {
         buf_fini(&agent->state->writing_ring);
         agent->state->writing_ring = agent->state->filling_ring;
-        agent->state->filling_ring = (struct buf)BUF_INIT;
+        agent->state->filling_ring = BUF_INIT;
     }
     agent->state->writing_sequence = agent->state->filling_sequence;
     start_commit(agent);

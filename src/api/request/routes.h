@@ -2,7 +2,8 @@
  * server/resources.c serves the resources themselves. Routing, discovery and authorization all read
  * these tables, so a new path is one row in server/route.c. The rule is the last field, so a row
  * without one does not compile
- * (-Wmissing-field-initializers), and tests/api/test_matrix.c fails until it covers the new row. */
+ * (-Wmissing-field-initializers), and tests/unit/api/test_matrix.c fails until it covers the new
+ * row. */
 #ifndef SHOAL_API_REQUEST_ROUTES_H
 #define SHOAL_API_REQUEST_ROUTES_H
 

@@ -58,7 +58,7 @@ static bool restoring_is_allowed(const struct rollbacks *rollbacks,
     (void)json_object_set_new(json_object_get(json, "spec"), "template",
                               model_revision_template(old));
     restored.canonical = model_dump_generated(json, &restored.size_bytes);
-    request->response.headers = (struct buf)BUF_INIT;
+    request->response.headers = BUF_INIT;
     buf_printf(&text,
                "the error is about ReplicaSet %s, which " MODEL_ANNOTATION_UNDO
                " could restore; delete that ReplicaSet, or remove the annotation",

@@ -1,5 +1,5 @@
 compose_inc = include_directories('include')
-compose_private_inc = include_directories('.') # For tests/cli/compose.
+compose_private_inc = include_directories('.') # For tests/unit/cli/compose.
 compose_lib = static_library('compose',
   combine ? units : files(
     'notes.c',

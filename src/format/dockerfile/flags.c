@@ -13,7 +13,7 @@ enum flag_type {
     FLAG_BOOLEAN, /* The value is optional. */
 };
 
-/* tests/nightly/buildkit requires a case for every row. */
+/* tests/release/buildkit requires a case for every row. */
 static const struct flag {
     enum dockerfile_verb verb;
     const char *name;

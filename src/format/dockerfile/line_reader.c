@@ -64,7 +64,7 @@ static bool is_directive(struct line line, const char *name, struct line *ret_va
 int reader_begin(struct reader *reader, const char *text, size_t size_bytes, struct arena *arena,
                  struct error *error)
 {
-    /* tests/nightly/buildkit requires a case for every directive. */
+    /* tests/release/buildkit requires a case for every directive. */
     static const char *const directives[] = {"escape", "syntax", "check", NULL};
     unsigned int seen = 0;
     struct line line;

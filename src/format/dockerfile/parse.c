@@ -16,7 +16,7 @@ enum form {
     FORM_NAMES,   /* NAME[=VALUE]... */
 };
 
-/* tests/nightly/buildkit requires a case for every row. */
+/* tests/release/buildkit requires a case for every row. */
 static const struct verb {
     const char *name;
     enum form form;

@@ -1,5 +1,5 @@
-/* The properties of characters that regular expressions need. scripts/embed-unicode generates the
- * tables, so that all nodes agree on them. */
+/* The properties of characters that regular expressions need. scripts/generate/unicode generates
+ * the tables, so that all nodes agree on them. */
 #ifndef SHOAL_MODEL_CUSTOM_UNICODE_H
 #define SHOAL_MODEL_CUSTOM_UNICODE_H
 

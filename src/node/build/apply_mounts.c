@@ -14,7 +14,7 @@
 #define TMPFS  (1U << MOUNT_TMPFS)
 #define ANY    (BIND | CACHE | SECRET | TMPFS)
 
-/* tests/nightly/buildkit requires a case for every type and option. */
+/* tests/release/buildkit requires a case for every type and option. */
 static const char *const types[] = {[MOUNT_BIND] = "bind",
                                     [MOUNT_CACHE] = "cache",
                                     [MOUNT_SECRET] = "secret",

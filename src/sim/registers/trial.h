@@ -23,7 +23,7 @@ struct trial_result {
 
 void trial_run(const struct trial_options *options, struct trial_result *ret_result);
 
-/* Runs `shoal sim --registers`, with the same arguments and exit status as `sim_main`. */
+/* Runs `shoal-sim --registers`, with the same arguments and exit status as `sim_main`. */
 int trial_main(int argc, char **argv);
 
 #endif

@@ -1,4 +1,4 @@
-/* The `shoal sim --registers` command: runs many trials and prints a summary. */
+/* The `shoal-sim --registers` command: runs many trials and prints a summary. */
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include "trial.h"
 
 static const char usage[] =
-    "Usage: shoal sim --registers [--seed S] [--histories COUNT] [--trace] [--quiet]\n\n"
+    "Usage: shoal-sim --registers [--seed S] [--histories COUNT] [--trace] [--quiet]\n\n"
     "Simulates only the registers (leases and compare-and-set) on a few nodes with clock drift, "
     "crashes, pauses,\n"
     "partitions and voter changes. Checks that every history is linearizable and that no two "
@@ -59,7 +59,7 @@ static int take_option(struct command *command, int id, const char *value)
     if (numeric && !parse_number(value, &number)) {
         (void)fprintf(
             stderr,
-            "shoal sim --registers: '%s' is not a number; see shoal sim --registers --help\n",
+            "shoal-sim --registers: '%s' is not a number; see shoal-sim --registers --help\n",
             value);
         return 2;
     }
@@ -82,7 +82,7 @@ static int take_option(struct command *command, int id, const char *value)
         (void)fputs(usage, stdout);
         return 0;
     default:
-        (void)fputs("see shoal sim --registers --help\n", stderr);
+        (void)fputs("see shoal-sim --registers --help\n", stderr);
         return 2;
     }
 }
@@ -112,7 +112,7 @@ static void run_one(const struct command *command, const struct trial_options *o
     trial_run(options, &result);
     add(totals, &result);
     if (result.broken)
-        (void)printf("seed %" PRIu64 ": BROKEN: %s\nreplay: shoal sim --registers --seed %" PRIu64
+        (void)printf("seed %" PRIu64 ": BROKEN: %s\nreplay: shoal-sim --registers --seed %" PRIu64
                      " --trace\n",
                      options->seed, result.invariant, options->seed);
     else if (!command->quiet)
@@ -142,7 +142,7 @@ int trial_main(int argc, char **argv)
     }
     if (optind < argc) {
         (void)fprintf(stderr,
-                      "shoal sim: unexpected argument '%s'; see shoal sim --registers --help\n",
+                      "shoal-sim: unexpected argument '%s'; see shoal-sim --registers --help\n",
                       argv[optind]);
         return 2;
     }

@@ -390,7 +390,7 @@ struct script *script_load(const char *path)
     char text[LINE_BYTES_MAX];
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        (void)fprintf(stderr, "shoal sim: cannot read %s: %s\n", path, strerror(errno));
+        (void)fprintf(stderr, "shoal-sim: cannot read %s: %s\n", path, strerror(errno));
         return NULL;
     }
     struct script *script = MEM_NEW(struct script);

@@ -121,7 +121,7 @@ void plot_write(const struct sim *sim, FILE *file)
     (void)fprintf(file,
                   "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%.0f\" height=\"%.0f\" "
                   "font-family=\"sans-serif\" font-size=\"12\">\n"
-                  "<title>shoal sim: %" PRIu32 " nodes, seed %" PRIu64 "</title>\n"
+                  "<title>shoal-sim: %" PRIu32 " nodes, seed %" PRIu64 "</title>\n"
                   "<rect width=\"100%%\" height=\"100%%\" fill=\"white\"/>\n",
                   LEFT + WIDTH + 40, height, sim->options.nodes, sim->options.seed);
     draw_members(sim, file);

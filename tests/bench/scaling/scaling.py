@@ -1,6 +1,6 @@
 """Measures the cost per node in the simulator, and plots it for docs/scaling.md.
 
-    scaling.py COMMAND...   measures with this simulator, such as `shoal sim`, and rewrites results.tsv and the plots
+    scaling.py COMMAND...   measures with this simulator, such as `shoal-sim`, and rewrites results.tsv and the plots
     scaling.py              only plots results.tsv
     scaling.py --check      fails if the plots do not show results.tsv
 """

@@ -3,7 +3,7 @@ import pathlib
 import re
 import sys
 
-DIFFERENTIAL = pathlib.Path(__file__).resolve().parents[2] / "differential"
+DIFFERENTIAL = pathlib.Path(__file__).resolve().parents[2] / "compat/differential"
 sys.path.append(str(DIFFERENTIAL))
 from documents import copied, edited, places  # noqa: E402
 

@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 /* Returns the string in `json` (borrowed), or "" if `json` is NULL or not a string. Use
- * json_string_value() only if "" must be distinguished from a missing string; scripts/check-calls
+ * json_string_value() only if "" must be distinguished from a missing string; scripts/checks/calls
  * enforces this. */
 static inline const char *json_text(const json_t *json)
 {

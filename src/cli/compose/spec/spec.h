@@ -1,6 +1,6 @@
 /* Every field of the Compose specification: its syntax, how files merge it, and what Shoal does
  * with it. The table drives the loader and the converter, and generates docs/reference/compose.md.
- * tests/nightly/compose-model compares it with the specification's JSON schema. */
+ * tests/release/compose-model compares it with the specification's JSON schema. */
 #ifndef SHOAL_COMPOSE_SPEC_H
 #define SHOAL_COMPOSE_SPEC_H
 

@@ -1,5 +1,5 @@
 /* The `shoal` command line: the client commands, and the framework for the commands that the
- * program adds (agent, token, sim). */
+ * program adds (agent, token). */
 #ifndef SHOAL_CLI_CLI_H
 #define SHOAL_CLI_CLI_H
 

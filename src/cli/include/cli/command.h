@@ -66,8 +66,6 @@ struct cli_command {
     /* Changes the node that it talks to, so that node is never chosen implicitly. */
     bool acts_on_one_node;
     int (*run)(struct cli *cli, const struct cli_arguments *arguments); /* Returns an exit code. */
-    /* Alternative to `run` that receives the unparsed arguments (argv[0] is the command). */
-    int (*main)(int argc, char **argv);
 };
 
 /* Returns the last value given, or NULL. Asserts that `name` is an option of the command. */

@@ -349,7 +349,7 @@ static void take_object(const struct reconcile_context *ctx, struct review *revi
     review->is_allowed = owner != NULL && response->message == NULL;
     if (!review->is_allowed || response->object.size_bytes > 0) {
         buf_fini(&review->mutated);
-        review->mutated = (struct buf)BUF_INIT;
+        review->mutated = BUF_INIT;
     }
     if (owner == NULL)
         return;

@@ -256,7 +256,7 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
              (model_pod_is_mirror(object->body) ||
               model_is_owned_by(object->body, pod->workload->uid)))
         /* This pod has replaced one of the same name, whose node is unreachable. */
-        (void)write_pod(ctx, pod->workload, key, &(struct buf)BUF_INIT);
+        (void)write_pod(ctx, pod->workload, key, &BUF_INIT);
 }
 
 /* ---- Two nodes have taken one Pending pod */

@@ -128,7 +128,7 @@ static void delete_surplus(struct pending_pass *pass)
             pass->kept_count++;
             pass->kept_bytes += pod->size_bytes;
         } else if (workload_must_pause(ctx, pass->workload, run_bytes) ||
-                   !write_pending(ctx, pass->workload, pod->key, &(struct buf)BUF_INIT)) {
+                   !write_pending(ctx, pass->workload, pod->key, &BUF_INIT)) {
             workload_schedule(ctx->control, pass->workload, ctx->view->now.boot_ms + RETRY_MS);
         }
     }

@@ -95,7 +95,7 @@ bool sim_same_kind(const char *a, const char *b);
  * fault kinds, nodes, seconds or writes, and nearby seeds. Makes at most about 200 runs. */
 void sim_shrink(struct sim_options *options, struct sim_result *result);
 
-/* Runs `shoal sim`; `argv[0]` is "sim". Returns 0 on success, 1 on a violation, or 2 on a usage
+/* Runs `shoal-sim`. Returns 0 on success, 1 on a violation, or 2 on a usage
  * error. */
 int sim_main(int argc, char **argv);
 

@@ -4,16 +4,16 @@ wire_schemas = files(
   '../../../../../proto/gossip.toml',
 )
 wire_generator_files = files(
-  '../../../../../scripts/wiregen/c_header.py',
-  '../../../../../scripts/wiregen/c_source.py',
-  '../../../../../scripts/wiregen/c_tables.py',
-  '../../../../../scripts/wiregen/c_text.py',
-  '../../../../../scripts/wiregen/c_types.py',
-  '../../../../../scripts/wiregen/golden.py',
-  '../../../../../scripts/wiregen/pack.py',
-  '../../../../../scripts/wiregen/schema.py',
+  '../../../../../scripts/generate/wiregen/c_header.py',
+  '../../../../../scripts/generate/wiregen/c_source.py',
+  '../../../../../scripts/generate/wiregen/c_tables.py',
+  '../../../../../scripts/generate/wiregen/c_text.py',
+  '../../../../../scripts/generate/wiregen/c_types.py',
+  '../../../../../scripts/generate/wiregen/golden.py',
+  '../../../../../scripts/generate/wiregen/pack.py',
+  '../../../../../scripts/generate/wiregen/schema.py',
 )
-generate_wire = find_program('../../../../../scripts/generate-wire')
+generate_wire = find_program('../../../../../scripts/generate/wire')
 wire_messages = custom_target('wire_messages',
   input: wire_schemas,
   output: ['wire_messages.h', 'wire_messages.c'],

@@ -1,5 +1,5 @@
 /*
- * The tables that scripts/generate-protobuf builds from proto/kubernetes.schema, which explains the
+ * The tables that scripts/generate/protobuf builds from proto/kubernetes.schema, which explains the
  * forms and types. They contain no pointers, so a position-independent executable does not have to
  * relocate them and they take no memory until they are read.
  */

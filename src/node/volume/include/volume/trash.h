@@ -1,6 +1,6 @@
 /* Deletes volume data (docs/adr/0061). `volume_delete` is the only way to do so, and it requires a
  * proof. It moves the volume to DATA_DIR/volumes/.trash/TIME-NAME and records the proof there. The
- * data is removed once the agent has run for another VOLUME_TRASH_SECONDS. scripts/check-calls
+ * data is removed once the agent has run for another VOLUME_TRASH_SECONDS. scripts/checks/calls
  * rejects any other code that removes or renames volumes. */
 #ifndef SHOAL_VOLUME_TRASH_H
 #define SHOAL_VOLUME_TRASH_H

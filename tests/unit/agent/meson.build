@@ -1,0 +1,39 @@
+agent_test_inc = include_directories('../../../src/agent', '../../../src/node/runtime')
+agent_test_deps = [agent_dep, model_dep, runtime_dep, image_dep, check_dep]
+
+test('agent/accepted', executable('test_agent_accepted', 'test_accepted.c', 'generate.c', runtime_codecs[0],
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'property', timeout: 120)
+test('agent/gauges', executable('test_agent_gauges', 'test_gauges.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
+test('agent/json_pool', executable('test_agent_json_pool', 'test_json_pool.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
+test('agent/ranking', executable('test_agent_ranking', 'test_ranking.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
+test('agent/build_deadlines', executable('test_agent_build_deadlines', 'test_build_deadlines.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
+test('agent/prefetch_plan', executable('test_agent_prefetch_plan', 'test_prefetch_plan.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
+test('agent/ingress_proxy', executable('test_agent_ingress_proxy', 'test_ingress_proxy.c',
+  include_directories: agent_test_inc, dependencies: [agent_test_deps, api_dep, ingress_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)
+foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'image_load', 'limits', 'peer_source', 'pod_status', 'volume_findings', 'volume_send', 'walkers']
+  test('agent/' + name, executable('test_agent_' + name, 'test_' + name + '.c', c_args: gnu_source,
+    link_args: {'dispatch': ['-Wl,--wrap=api_flush,--wrap=api_deadline'],
+      'audit_log': ['-Wl,--wrap=api_start_audit,--wrap=agent_failure'],
+      'builder_process': ['-Wl,--wrap=jobs_call,--wrap=agent_problem,--wrap=cache_mounts_return'],
+      'configs': ['-Wl,--wrap=quarantine_enter_pod,--wrap=core_leave,--wrap=agent_due'],
+      'peer_source': ['-Wl,--wrap=jobs_call,--wrap=ranking_add_members,--wrap=bridge_open,--wrap=image_store_list_users'],
+      'volume_send': ['-Wl,--wrap=core_object,--wrap=runtime_uses_path,--wrap=volume_find'],
+      'image_load': ['-Wl,--wrap=image_load_begin,--wrap=image_load_finish,--wrap=image_load_abort']}.get(name, []),
+    include_directories: [agent_test_inc, include_directories('../../../src/node/build')],
+    dependencies: [agent_test_deps, api_dep, build_dep, dirtree_dep, disk_dep, dockerfile_dep, transport_dep, network_dep, repository_dep, seal_dep, tar_dep, volume_dep]),
+    suite: 'unit', timeout: 120)
+endforeach
+test('agent/image_scope', executable('test_agent_image_scope', 'test_image_scope.c', c_args: gnu_source,
+  include_directories: agent_test_inc, dependencies: [agent_test_deps, dirtree_dep]), suite: 'unit', timeout: 60)
+test('agent/compose_settings', executable('test_agent_compose_settings', 'test_compose_settings.c',
+  include_directories: [agent_test_inc, include_directories('../../../src/node/image')], dependencies: agent_test_deps),
+  suite: 'unit', timeout: 60)
+test('agent/crashes', executable('test_agent_crashes', 'test_crashes.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps, c_args: gnu_source), suite: 'unit', timeout: 60)
+test('agent/snapshot_store', executable('test_agent_snapshot_store', 'test_snapshot_store.c', c_args: gnu_source,
+  include_directories: agent_test_inc, dependencies: [agent_test_deps, os_dep, volume_dep]), suite: 'unit', timeout: 400)

@@ -1,0 +1,10 @@
+foreach name : ['bisect', 'cidr', 'intern', 'memory', 'percent', 'pod_rules', 'ranges', 'state_table', 'utf8']
+  test('base/' + name, executable('test_base_' + name, 'test_' + name + '.c', dependencies: [base_dep, check_dep]),
+    suite: 'unit', timeout: 60)
+endforeach
+foreach name : ['limit', 'share']
+  test('base/' + name, executable('test_base_' + name, 'test_' + name + '.c', dependencies: [base_dep, check_dep]),
+    args: files('../../../docs/reference/limits.md'), suite: 'unit', timeout: 60)
+endforeach
+test('base/json_foreach', executable('test_base_json_foreach', 'test_json_foreach.c',
+  dependencies: [base_dep, jansson_dep, check_dep]), suite: 'unit', timeout: 60)

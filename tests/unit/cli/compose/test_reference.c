@@ -1,0 +1,67 @@
+/* Checks that docs/reference/compose.md lists the field table. SHOAL_UPDATE_GOLDEN=1 updates it. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "os/file.h"
+#include "spec/spec.h"
+
+#define PAGE   SOURCE_DIR "/../../../../docs/reference/compose.md"
+#define HEADER "| Field | Support | Details |\n|---|---|---|\n"
+
+static void list_fields(const struct spec_field *fields, const char *prefix,
+                        enum spec_support inherited, struct buf *page)
+{
+    static const char *const words[] = {[SPEC_HONORED] = "honored",
+                                        [SPEC_WARNED] = "warned",
+                                        [SPEC_HARMLESS] = "harmless",
+                                        [SPEC_REJECTED] = "rejected"};
+    for (const struct spec_field *field = fields; field != NULL && field->name != NULL; field++) {
+        /* The converter does not look into a field that it does not honor. */
+        bool is_own = inherited == SPEC_HONORED && field->support != SPEC_INHERITED;
+        enum spec_support support = is_own ? field->support : inherited;
+        struct buf path = BUF_INIT;
+        ck_assert_msg(field->support < SPEC_WARNED || field->note != NULL, "%s", field->name);
+        buf_printf(page, "| `%s%s` | %s | %s |\n", prefix, field->name, words[support],
+                   is_own && field->note != NULL ? field->note : "");
+        buf_printf(&path, "%s%s%s.", prefix, field->name,
+                   field->flags & SPEC_NAMED  ? ".*"
+                   : field->flags & SPEC_LIST ? "[]"
+                                              : "");
+        list_fields(field->fields, buf_text(&path), support, page);
+        buf_fini(&path);
+    }
+}
+
+START_TEST(the_page_lists_every_field)
+{
+    struct buf page = BUF_INIT, wanted = BUF_INIT;
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(file_read(AT_FDCWD, PAGE, 0, 1 << 20, &page, &error), 0);
+    const char *table = strstr(buf_text(&page), HEADER);
+    ck_assert_ptr_nonnull(table);
+    buf_append(&wanted, page.data, (size_t)(table - buf_text(&page)) + strlen(HEADER));
+    list_fields(spec_project, "", SPEC_HONORED, &wanted);
+    if (getenv("SHOAL_UPDATE_GOLDEN") != NULL) {
+        FILE *file = fopen(PAGE, "we");
+        ck_assert(file != NULL && fputs(buf_text(&wanted), file) >= 0 && fclose(file) == 0);
+    } else {
+        ck_assert_msg(strcmp(buf_text(&page), buf_text(&wanted)) == 0,
+                      "the page is out of date; run this test with SHOAL_UPDATE_GOLDEN=1");
+    }
+    buf_fini(&page);
+    buf_fini(&wanted);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cli/compose/reference");
+    TCase *tcase = tcase_create("reference");
+    tcase_add_test(tcase, the_page_lists_every_field);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,12 @@
+test('man', find_program('../../../scripts/generate/man'), args: ['--check', shoal_exe], suite: 'unit')
+test('command-lines', find_program('../../../scripts/checks/commands'), args: [shoal_exe], suite: 'unit')
+mandoc = find_program('mandoc', required: false)
+if mandoc.found()
+  test('man-lint', mandoc, suite: 'unit',
+    args: ['-T', 'lint', '-W', 'warning', files('../../../docs/man/shoal.1', '../../../docs/man/shoal-agent.8')])
+endif
+foreach name : ['commands', 'transport']
+  test('cmd/' + name,
+    executable('test_cmd_' + name, 'test_' + name + '.c', dependencies: [cmd_dep, check_dep], c_args: gnu_source),
+    suite: 'unit', timeout: 60)
+endforeach

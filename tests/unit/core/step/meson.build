@@ -1,0 +1,21 @@
+core_libs = [base_lib, effect_lib, wire_runtime_lib, wire_lib, model_lib, membership_lib, gossip_lib, store_lib, register_lib,
+             placement_lib, service_lib, controllers_lib, step_lib, acme_lib, alerts_lib, gateway_lib]
+check_imports = find_program('check_imports.py')
+test('core/step/imports', check_imports, args: core_libs, suite: 'unit')
+test('core/step/imports-finds', check_imports, suite: 'unit',
+  args: ['--expect', 'time', '--expect', 'rand', '--expect', 'puts', '--expect', 'impure_calls_count',
+         '--expect', 'impure_started', static_library('impure', 'impure.c'), core_libs])
+
+foreach name : ['acks', 'admission', 'adoption', 'autoscaler', 'backups', 'bad_peers', 'bindings', 'bootstrap', 'bulk', 'canaries', 'capacity', 'claim_templates', 'clocks', 'commits', 'csi', 'duplicates', 'endpoint_batches', 'evictions', 'garbage_collection', 'leave', 'lifecycle', 'outdated', 'pending_pods', 'pod_objects', 'problems', 'quarantine', 'quotas', 'relay', 'reloader', 'remote_volumes', 'reservations', 'rollout', 'run_once', 'scale_down', 'scale_to_zero', 'sources']
+  test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_test_lib,
+      dependencies: [step_dep, check_dep]), suite: 'unit', timeout: 180)
+endforeach
+step_key_cluster = static_library('step_key_cluster', 'key_cluster.c', dependencies: [step_dep, check_dep])
+foreach name : ['bans', 'keys']
+  test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_key_cluster,
+      include_directories: include_directories('../../../../src'), dependencies: [step_dep, check_dep]),
+    suite: 'unit', timeout: 300)
+endforeach
+test('core/step/features', executable('test_step_features', 'test_features.c', link_with: step_test_lib,
+    include_directories: include_directories('../../../../src/core/step'), dependencies: [step_dep, check_dep]),
+  args: files('../../../../include/shoal/features.h'), suite: 'unit', timeout: 180)

@@ -1,0 +1,15 @@
+if client_only
+  subdir('cli/compose')
+  subdir('cli')
+  subdir_done()
+endif
+
+# A small cluster of complete cores, which the tests of several modules use.
+step_test_lib = static_library('step_test', 'core/step/cluster.c', dependencies: [step_dep, check_dep])
+
+# The directories mirror src/.
+foreach module : modules
+  if fs.exists(module / 'meson.build')
+    subdir(module)
+  endif
+endforeach

@@ -1,0 +1,15 @@
+network_test_deps = [network_dep, check_dep]
+test('node/network/acd', executable('test_network_acd', 'test_acd.c', dependencies: network_test_deps), suite: 'unit')
+test('node/network/ip_pool', executable('test_network_ip_pool', 'test_ip_pool.c', c_args: gnu_source,
+  include_directories: include_directories('../../../../src/node/network'), dependencies: network_test_deps), suite: 'unit')
+test('node/network/path_finder', executable('test_network_path_finder', 'test_path_finder.c',
+  dependencies: network_test_deps), suite: 'unit')
+network_netns = static_library('network_netns', 'netns.c', c_args: gnu_source, dependencies: network_test_deps)
+foreach name : ['floating', 'forwarding', 'network_policy', 'pod_rules', 'podnet', 'reconcile', 'route_overlaps',
+  'service_rules', 'tunnel']
+  test('node/network/' + name,
+    executable('test_network_' + name, 'test_' + name + '.c', link_whole: network_netns,
+      c_args: gnu_source, link_args: name == 'service_rules' ? ['-Wl,--wrap=bind'] : [],
+      dependencies: network_test_deps),
+    suite: 'integration', timeout: 120)
+endforeach
