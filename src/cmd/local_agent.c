@@ -10,7 +10,7 @@
 
 bool agent_is_installed(void)
 {
-    return access(CLI_SERVER_DEFAULT + strlen("unix:"), W_OK) == 0 ||
+    return access(&CLI_SERVER_DEFAULT[strlen("unix:")], W_OK) == 0 ||
            access(AGENT_DATA_DIR_DEFAULT, W_OK) == 0;
 }
 

@@ -53,6 +53,7 @@ bool review_is_wanted(const struct review *review, json_t *object, json_t *old_o
         return true;
     const struct cel_authorizer authorizer = {admission_authorize, review->chain};
     json_auto_t *schemas = model_admission_declare(&authorizer, variables);
+    (void)schemas; /* `variables` points into it. */
     json_auto_t *request = model_admission_describe(&review->chain->request, review->api_version);
     const json_t *values[MODEL_ADMISSION_VARIABLES_COUNT];
     model_admission_bind(request, object, old_object, values);

@@ -124,6 +124,7 @@ static json_t *container_in(const json_t *workload)
 int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes)
 {
     json_auto_t *images = json_array(), *earlier = project->objects;
+    (void)earlier; /* Released on return. */
     for (size_t i = 0; i < project->services_count; i++)
         push(images,
              json_incref(json_object_get(container_in(project->services[i].workload), "image")));

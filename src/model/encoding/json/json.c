@@ -103,6 +103,8 @@ char *model_json_dump(const json_t *json, size_t *ret_size_bytes)
 
 bool model_json_contains(struct bytes canonical, const char *text, size_t rare_at)
 {
+    if (canonical.size_bytes == 0)
+        return false;
     const uint8_t *at = canonical.data, *end = canonical.data + canonical.size_bytes;
     const size_t text_bytes = strlen(text);
     while (at < end && (at = memchr(at, text[rare_at], (size_t)(end - at))) != NULL) {

@@ -87,6 +87,7 @@ static void check_configuration(struct model_checker *checker, json_t *object,
     struct cel_budget budget = {.cost_left = CEL_OBJECT_COST_MAX,
                                 .steps_left = 5 * MODEL_CONDITIONS_STEPS_MAX};
     json_auto_t *schemas = model_admission_declare(NULL, variables);
+    (void)schemas; /* `variables` points into it. */
     model_check_unique_names(checker, webhooks, at);
     for (size_t i = 0; i < json_array_size(webhooks); i++)
         model_check_match_conditions(
