@@ -1,15 +1,16 @@
 # Check's default timeout of 4 s is wall-clock time, which is too short on a busy host.
 test_env = {'CK_DEFAULT_TIMEOUT': '60', 'CK_TIMEOUT_MULTIPLIER': '4', 'PYTHONDONTWRITEBYTECODE': '1'}
 # A plain `meson test` runs what needs no privileges and takes little time. See README.md for the suites.
-add_test_setup('unprivileged', is_default: true, env: test_env + {'CK_EXCLUDE_TAGS': 'large root'}, timeout_multiplier: 3,
-  exclude_suites: ['integration', 'replay', 'scenario', 'sim'])
+add_test_setup('unprivileged', is_default: true, env: test_env + {'CK_EXCLUDE_TAGS': 'large'}, timeout_multiplier: 3,
+  exclude_suites: ['integration', 'minimized', 'replay', 'scenario', 'sim'])
 add_test_setup('all', env: test_env, timeout_multiplier: 3)
 
 # There are hundreds of test programs. Their own code is not worth optimizing, and mold links them ten times as fast.
-quick_build_dep = declare_dependency(compile_args: ['-O0', '-U_FORTIFY_SOURCE'],
+quick_build_dep = declare_dependency(compile_args: ['-O0', '-U_FORTIFY_SOURCE', '-Wno-string-concatenation'],
   link_args: cc.get_supported_link_arguments('-fuse-ld=mold'))
 check_dep = declare_dependency(dependencies: [dependency('check'), quick_build_dep], link_args: '-Wl,--wrap=_mark_point',
-  link_with: static_library('mark_point', 'lib/mark_point.c'))
+  include_directories: include_directories('lib'),
+  link_with: static_library('test_support', 'lib/mark_point.c', 'lib/privileges.c', c_args: gnu_source))
 worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
   link_args: '-Wl,--wrap=worker_start,--wrap=worker_stop')
 
@@ -22,6 +23,7 @@ subdir('fuzz')
 subdir('bench')
 subdir('bench/load')
 subdir('cluster/planted')
+alias_target('test-tools', load_exe, planted_exe, repository_tool)
 
 foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_record.py']
   test(script, find_program('python3'), args: files(script), suite: 'unit', timeout: 60)

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""meson-results.py TESTLOG.json RESULTS: counts the tests that `meson test` ran.
+"""meson-results.py TESTLOG.json RESULTS: writes lines of "passed|failed|skipped COUNT NAME", and prints each failure.
 
-A program that uses Check counts once per check, and any other program counts once. Tests that were skipped, timed out
-or were expected to fail are listed by name as failures.
+A program that uses Check counts once per check, and any other program counts once. Exits 1 if no test ran.
 """
 
 import json
@@ -10,41 +9,28 @@ import re
 import sys
 
 CHECKS = re.compile(r"^\d+%: Checks: (\d+), Failures: (\d+), Errors: (\d+)", re.MULTILINE)
+LEFT_OUT = re.compile(r"^left out: (.*)", re.MULTILINE)  # See privileges.h.
 
 
-def main():
-    failed_any = False
-    suites = {}
-    with open(sys.argv[1], encoding="utf-8") as log, open(sys.argv[2], "a", encoding="utf-8") as results:
-        for line in log:
-            test = json.loads(line)
-            name, ok = test["name"], test["result"] == "OK"
-            suite = next(iter(re.findall(r"[:+ ](unit|property|golden|integration|fuzz)\b", name)), "other")
-            total = passed = 0
-            for checks, failures, errors in CHECKS.findall(test.get("stdout", "")):
-                total += int(checks)
-                passed += int(checks) - int(failures) - int(errors)
-            if total == 0:
-                total, passed = 1, int(ok)
-            failed = total - passed
-            if not ok and failed == 0:
-                failed = 1
-            counts = suites.setdefault(suite, [0, 0, 0.0])
-            counts[0] += passed
-            counts[1] += failed
-            counts[2] += test.get("duration") or 0.0
-            if passed:
-                results.write(f"passed {passed} {name}\n")
-            if failed:
-                failed_any = True
-                results.write(f"failed {failed} {name} ({test['result']})\n")
-                print(f"not ok {name}: {test['result']}")
-                for stream in ("stdout", "stderr"):
-                    for text in test.get(stream, "").splitlines()[-40:]:
-                        print("    " + text)
-    for suite, (passed, failed, seconds) in sorted(suites.items()):
-        print(f"{suite}: {passed} passed, {failed} failed ({seconds:.1f} s)")
-    return 1 if failed_any else 0
+def results_of(test):
+    name, output, is_ok = test["name"], test.get("stdout", ""), test["result"] == "OK"
+    if test["result"] == "SKIP":
+        yield f"skipped 1 {name}"
+        return
+    yield from (f"skipped 1 {name}: {what}" for what in sorted(set(LEFT_OUT.findall(output))))
+    counts = [[int(number) for number in line] for line in CHECKS.findall(output)]
+    failed = sum(failures + errors for _, failures, errors in counts)
+    passed = sum(checks for checks, _, _ in counts) - failed if counts else int(is_ok)
+    if passed:
+        yield f"passed {passed} {name}"
+    if failed or not is_ok:
+        yield f"failed {failed or 1} {name} ({test['result']})"
+        lines = output.splitlines()[-40:] + test.get("stderr", "").splitlines()[-40:]
+        print(f"not ok {name}: {test['result']}", *lines, sep="\n    ")
 
 
-sys.exit(main())
+with open(sys.argv[1], encoding="utf-8") as log, open(sys.argv[2], "w", encoding="utf-8") as results:
+    tests = sorted(map(json.loads, log), key=lambda test: -test["duration"])
+    results.writelines(line + "\n" for test in tests for line in results_of(test))
+print(f"{len(tests)} programs; the slowest:", ", ".join(f"{test['name'].split(' / ')[-1]} {test['duration']:.0f} s" for test in tests[:4]))
+sys.exit(0 if tests else 1)

@@ -3,7 +3,8 @@
 #
 #   results_begin; results_run NAME COMMAND...; results_end
 #
-# results_end prints "N passed, N failed" and returns 1 if a test failed. A script that another script runs adds its
+# results_end prints "N passed, N failed", with ", N skipped" if tests were left out, and
+# returns 1 if a test failed. A script that another script runs adds its
 # results to the file that SHOAL_RESULTS names, and only the outermost script prints the totals. It first repeats an
 # excerpt of each failure, because a CI service may keep only the end of the output.
 
@@ -24,6 +25,15 @@ results_begin() {
 results_add() {
     printf '%s %s %s\n' "$1" "$2" "$3" >>"$SHOAL_RESULTS"
     [[ $1 == passed ]] || results_failed_here=1
+}
+
+# results_skip NAME: names a test that this host cannot run. With SHOAL_TEST_STRICT set, that is a failure.
+results_skip() {
+    if [[ -n ${SHOAL_TEST_STRICT:-} ]]; then
+        results_add failed 1 "$1 (left out)"
+    else
+        printf 'skipped 1 %s\n' "$1" >>"$SHOAL_RESULTS"
+    fi
 }
 
 # results_run NAME COMMAND...: runs one test. COMMAND may be a function, which stops at its first failing command.
@@ -97,14 +107,14 @@ results_wait() {
 # results_figures TEXT...: reports a measurement in one line.
 results_figures() { printf 'figures: %s\n' "$*"; }
 
-# results_meson BUILD_DIRECTORY LOG_NAME: adds the results that `meson test` wrote to meson-logs/LOG_NAME.json. A test
-# that was skipped or never ran counts as failed.
+# results_meson BUILD_DIRECTORY LOG_NAME: adds the results that `meson test` wrote to meson-logs/LOG_NAME.json.
 results_meson() {
-    if [[ ! -s $1/meson-logs/$2.json ]]; then
-        results_add failed 1 "meson test: nothing ran"
-        return 0
-    fi
-    python3 "$SHOAL_ROOT/tests/lib/meson-results.py" "$1/meson-logs/$2.json" "$SHOAL_RESULTS" || results_failed_here=1
+    local result count name
+    python3 "$SHOAL_ROOT/tests/lib/meson-results.py" "$1/meson-logs/$2.json" "$results_dir/$2" ||
+        { results_add failed 1 "meson test: nothing ran" && return 0; }
+    while read -r result count name; do
+        if [[ $result == skipped ]]; then results_skip "$name"; else results_add "$result" "$count" "$name"; fi
+    done <"$results_dir/$2"
 }
 
 results_end() {
@@ -113,9 +123,13 @@ results_end() {
         if ((status != 0)) && ! grep -q '^failed' "$SHOAL_RESULTS"; then
             results_add failed 1 "a test script exited without reporting a result"
         fi
+        sed -n 's/^skipped 1 /left out: /p' "$SHOAL_RESULTS"
         _results_print_excerpts
-        awk '$1 == "passed" { passed += $2 } $1 == "failed" { failed += $2; print "failed: " substr($0, length($1 $2) + 3) }
-            END { printf "%d passed, %d failed\n", passed, failed; exit failed > 0 || passed == 0 }' "$SHOAL_RESULTS" || status=1
+        awk '{ count[$1] += $2 } $1 == "failed" { print "failed: " substr($0, length($1 $2) + 3) }
+            END {
+                printf "%d passed, %d failed%s\n", count["passed"], count["failed"], count["skipped"] ? ", " count["skipped"] " skipped" : ""
+                exit count["failed"] > 0 || count["passed"] == 0
+            }' "$SHOAL_RESULTS" || status=1
         unset SHOAL_RESULTS
     fi
     rm -rf -- "$results_dir"

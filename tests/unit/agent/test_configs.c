@@ -14,6 +14,7 @@
 #include "pods/configs.h"
 #include "pods/pods_internal.h"
 #include "podspec/pod_table.h"
+#include "privileges.h"
 #include "state/crash_quarantine.h"
 
 #define MIB        ((size_t)1 << 20)
@@ -124,8 +125,8 @@ END_TEST
 
 int main(void)
 {
-    if (geteuid() != 0)
-        return 77; /* Meson reports this as skipped. */
+    if (!test_is_privileged("all tests"))
+        return TEST_EXIT_SKIPPED;
     Suite *suite = suite_create("agent/configs");
     TCase *tcase = tcase_create("configs");
     tcase_set_timeout(tcase, 60);

@@ -290,7 +290,7 @@ static const struct {
     {METERED "/namespaces/default/nodes", 404, "is not served"},
     {METERED "/others", 404, "is not served"},
     {METERED, 200, "\"kind\":\"PodMetrics\""},
-    {"/apis", 200, METERED + 6},
+    {"/apis", 200, &METERED[6]},
     {"/metrics", 200,
      "\ncontainer_cpu_usage_seconds_total{namespace=\"default\",pod=\"a\",container=\"main\"} "
      "1.500000000\n"},

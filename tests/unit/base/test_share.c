@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "base/share.h"
 
+#define RESOURCE     ((enum shared_resource)_i)
 #define GREEDY_COUNT 4
 
 static char documentation[65536];
@@ -20,19 +21,19 @@ static uint64_t unit_of(const struct share_limit *limit)
 
 START_TEST(a_tenant_alone_gets_its_maximum)
 {
-    const struct share_limit *limit = share_limit(_i);
+    const struct share_limit *limit = share_limit(RESOURCE);
     const uint64_t last = limit->own_max - 1;
-    ck_assert(share_allows(_i, (struct share_usage){last, last}, 1));
-    ck_assert(!share_allows(_i, (struct share_usage){last, last}, 2));
-    ck_assert(!share_allows(_i, (struct share_usage){0, limit->all_max}, 1));
-    ck_assert(!share_allows(_i, (struct share_usage){0, limit->all_max + 1}, 1));
+    ck_assert(share_allows(RESOURCE, (struct share_usage){last, last}, 1));
+    ck_assert(!share_allows(RESOURCE, (struct share_usage){last, last}, 2));
+    ck_assert(!share_allows(RESOURCE, (struct share_usage){0, limit->all_max}, 1));
+    ck_assert(!share_allows(RESOURCE, (struct share_usage){0, limit->all_max + 1}, 1));
 }
 END_TEST
 
 /* They take turns in bursts of random length, and sometimes release everything. */
 START_TEST(four_tenants_never_lock_out_a_fifth)
 {
-    const uint64_t unit = unit_of(share_limit(_i));
+    const uint64_t unit = unit_of(share_limit(RESOURCE));
     uint64_t own[GREEDY_COUNT] = {0}, all = 0;
     struct prng prng;
     prng_seed(&prng, (uint64_t)_i);
@@ -43,12 +44,13 @@ START_TEST(four_tenants_never_lock_out_a_fifth)
             all -= *usage;
             *usage = 0;
         }
-        while (wanted_count-- > 0 && share_allows(_i, (struct share_usage){*usage, all}, unit)) {
+        while (wanted_count-- > 0 &&
+               share_allows(RESOURCE, (struct share_usage){*usage, all}, unit)) {
             *usage += unit;
             all += unit;
         }
-        ck_assert_msg(share_allows(_i, (struct share_usage){0, all}, unit), "%s",
-                      share_limit(_i)->what);
+        ck_assert_msg(share_allows(RESOURCE, (struct share_usage){0, all}, unit), "%s",
+                      share_limit(RESOURCE)->what);
     }
 }
 END_TEST
@@ -66,7 +68,7 @@ static void append_number(struct buf *text, uint64_t number)
 
 START_TEST(every_resource_is_documented)
 {
-    const struct share_limit *limit = share_limit(_i);
+    const struct share_limit *limit = share_limit(RESOURCE);
     buf_auto_t row = BUF_INIT;
     buf_printf(&row, "\n| %s |", limit->what);
     append_number(&row, limit->own_max);

@@ -6,6 +6,7 @@
 
 #include "fake.h"
 #include "os/file.h"
+#include "privileges.h"
 
 #define SHOAL_CONFIG                                                                               \
     "clusters:\n"                                                                                  \
@@ -240,7 +241,7 @@ START_TEST(merging_keeps_the_owner_and_replaces_only_files)
     struct stat before, after;
     const char *file = fake_kubeconfig_variable = fake_file("config", "");
     fake_input = SHOAL_CONFIG;
-    ck_assert(geteuid() != 0 || chown(file, 1000, 1000) == 0);
+    ck_assert(!test_is_privileged("files of other users") || chown(file, 1000, 1000) == 0);
     ck_assert_int_eq(stat(file, &before), 0);
     expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-"));
     ck_assert(stat(file, &after) == 0 && after.st_uid == before.st_uid);

@@ -1,6 +1,6 @@
 /* Tests edge cases of node identity and record ordering. docs/development/edge-cases.md lists all
  * edge cases with their tests. "Fails without" names the code that a test depends on;
- * tests/mutations/run-edge removes that code and checks that the test fails. */
+ * tests/mutations/run removes that code and checks that the test fails. */
 #include "cluster.h"
 
 #include <check.h>

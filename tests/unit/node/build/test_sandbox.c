@@ -16,6 +16,7 @@
 #include "build/builder.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
+#include "privileges.h"
 #include "process/sandbox.h"
 #include "runtime/runtime.h"
 
@@ -112,8 +113,8 @@ END_TEST
 
 int main(void)
 {
-    if (geteuid() != 0 || runtime_try_users("/tmp", &ERROR_INIT) < 0)
-        return 77; /* Meson reports this as skipped. */
+    if (!test_is_privileged("all tests") || runtime_try_users("/tmp", &ERROR_INIT) < 0)
+        return TEST_EXIT_SKIPPED;
     Suite *suite = suite_create("node/build/sandbox");
     TCase *cases = tcase_create("sandbox");
     tcase_set_timeout(cases, 30);

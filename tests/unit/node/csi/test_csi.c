@@ -19,6 +19,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/protobuf_wire.h"
+#include "privileges.h"
 #include "records.h"
 
 #define TARGET "pods/a/volumes/kubernetes.io~csi/pv/mount"
@@ -514,11 +515,9 @@ int main(void)
     tcase_add_test(tcase, files_at_a_mount_point_are_never_deleted);
     tcase_add_loop_test(tcase, a_lost_mount_is_published_again, 0, 2);
     tcase_add_test(tcase, only_an_inline_volume_may_be_a_plain_directory);
-    if (geteuid() == 0) {
-        tcase_add_test(tcase, a_lost_staging_mount_is_not_published);
-        tcase_add_test(tcase, a_mount_that_the_driver_leaves_is_kept_until_a_purge);
-        tcase_add_test(tcase, a_file_system_that_refuses_fs_group_is_still_usable);
-    }
+    ADD_PRIVILEGED_TEST(tcase, a_lost_staging_mount_is_not_published);
+    ADD_PRIVILEGED_TEST(tcase, a_mount_that_the_driver_leaves_is_kept_until_a_purge);
+    ADD_PRIVILEGED_TEST(tcase, a_file_system_that_refuses_fs_group_is_still_usable);
     tcase_add_test(tcase, a_mounted_volume_is_expanded_once_and_republished_on_request);
     tcase_add_test(tcase, a_tenant_cannot_take_all_mounts);
     tcase_add_loop_test(tcase, only_known_types_count_as_network_file_systems, 0, 5);

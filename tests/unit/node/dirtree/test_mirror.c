@@ -19,6 +19,7 @@
 #include "dirtree/mirror.h"
 #include "dirtree/stream.h"
 #include "os/file.h"
+#include "privileges.h"
 #include "slow_write.h"
 #include "walk.h"
 
@@ -161,7 +162,7 @@ START_TEST(everything_is_preserved)
     ck_assert_int_eq(mkfifoat(from_fd, "pipe", 0620), 0);
     ck_assert_int_eq(fchmodat(dir_fd, "closed", 0500, 0), 0);
     ck_assert_int_eq(fchmodat(from_fd, "dir", 02775, 0), 0);
-    if (geteuid() == 0)
+    if (test_is_privileged("files of other users"))
         ck_assert_int_eq(fchownat(from_fd, "program", 1000, 2000, 0), 0);
     ck_assert_int_eq(fchmodat(from_fd, "program", 04755, 0), 0);
     ck_assert_int_eq(fsetxattr(deep_fd, "user.note", "a", 1, 0), 0);
@@ -478,8 +479,7 @@ int main(void)
     tcase_add_test(tcase, a_slow_append_is_copied_in_full);
     tcase_add_loop_test(tcase, the_copy_follows_random_changes, 0, seeds != NULL ? atoi(seeds) : 1);
     tcase_add_test(tcase, a_pod_that_races_the_copy_does_no_harm);
-    if (geteuid() == 0)
-        tcase_add_loop_test(tcase, a_pass_that_fills_the_disk_is_repaired, 0, 2);
+    ADD_PRIVILEGED_LOOP_TEST(tcase, a_pass_that_fills_the_disk_is_repaired, 0, 2);
     tcase_add_test(tcase, a_directory_moved_during_the_walk_leaks_no_descriptor);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

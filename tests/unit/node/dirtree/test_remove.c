@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "dirtree/dirtree.h"
+#include "privileges.h"
 
 /* On tmpfs, because a disk with online discard takes milliseconds per directory. */
 static char place[] = "/dev/shm/shoal-dirtree-XXXXXX";
@@ -192,8 +193,7 @@ END_TEST
 START_TEST(never_across_a_mount)
 {
     char path[128];
-    if (geteuid() != 0 || unshare(CLONE_NEWNS) != 0)
-        return;
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     int outside = make_directory(place_fd, "outside");
     make_file(outside, "kept");
@@ -235,7 +235,7 @@ int main(void)
     tcase_add_test(cases, never_through_a_link);
     tcase_add_test(cases, resumes_after_an_interruption);
     tcase_add_test(cases, immutable_and_append_only);
-    tcase_add_test(cases, never_across_a_mount);
+    ADD_PRIVILEGED_TEST(cases, never_across_a_mount);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -9,6 +9,7 @@
 
 #include "dirtree/dirtree.h"
 #include "dirtree/stream.h"
+#include "privileges.h"
 
 /* Not a tmpfs, which has user attributes only since Linux 6.6. */
 static char place[] = "/var/tmp/shoal-stream-XXXXXX";
@@ -103,7 +104,7 @@ START_TEST(everything_is_transferred)
           " truncate -s 9M sparse && echo end >>sparse && truncate -s 20M sparse &&"
           " touch \"$(printf 'a\\nb\\377 *')\" \"$(printf '%0255d' 1)\" && chmod 4711 program &&"
           " chmod 500 d/e && chmod 2770 . && setfacl -d -m u:99:r ..");
-    if (geteuid() == 0)
+    if (test_is_privileged("files of other users"))
         shell("cd from && chown -h 3000000:3000001 out2 d . program && chmod 4711 program &&"
               " setcap cap_net_raw+ep program && setfattr -h -n trusted.x -v y out2");
     send_tree();

@@ -5,6 +5,7 @@
 #include <sys/mount.h>
 
 #include "disk_fixture.h"
+#include "privileges.h"
 
 static void fill_with_file(const char *name)
 {
@@ -96,10 +97,8 @@ END_TEST
 
 int main(void)
 {
-    if (geteuid() != 0) {
-        (void)fprintf(stderr, "needs root\n");
-        return 77; /* Meson reports this as skipped. */
-    }
+    if (!test_is_privileged("all tests"))
+        return TEST_EXIT_SKIPPED;
     TCase *cases = tcase_create("full");
     tcase_add_test(cases, a_full_disk_loses_nothing);
     tcase_add_test(cases, small_changes_fit_a_full_disk);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "connection.h"
+#include "privileges.h"
 
 static int roots_count(void)
 {
@@ -39,10 +40,8 @@ END_TEST
 
 int main(void)
 {
-    if (geteuid() != 0) {
-        (void)fprintf(stderr, "needs root\n");
-        return 77;
-    }
+    if (!test_is_privileged("all tests"))
+        return TEST_EXIT_SKIPPED;
     Suite *suite = suite_create("node/http/tls");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, a_host_without_roots_uses_the_built_in_ones);

@@ -2,6 +2,7 @@
 #include "base/architecture.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
+#include "privileges.h"
 
 #include <archive.h>
 #include <archive_entry.h>
@@ -424,10 +425,8 @@ static void tear_down(void)
 
 int fixture_run(TCase *cases, const char *name)
 {
-    if (geteuid() != 0) {
-        (void)fprintf(stderr, "needs root\n");
-        return 77; /* Meson reports this as skipped. */
-    }
+    if (!test_is_privileged("all tests"))
+        return TEST_EXIT_SKIPPED;
     if (mkdtemp(run_dir) == NULL)
         return 1;
     Suite *suite = suite_create(name);

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "privileges.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -502,8 +503,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, COUNT(configs));
     tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0,
                         sizeof(unlisted) / sizeof(unlisted[0]));
-    if (geteuid() == 0)
-        tcase_add_test(tcase, the_worker_asks_the_name_server_of_the_host);
+    ADD_PRIVILEGED_TEST(tcase, the_worker_asks_the_name_server_of_the_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -6,5 +6,5 @@ foreach name : ['backup', 'faults', 'json_scan', 's3']
       dependencies: [repository_private_dep, check_dep, dependency('threads')], c_args: gnu_source),
     suite: 'unit', timeout: 300)
 endforeach
-executable('repository_tool', 'tool.c', dependencies: [repository_dep, dirtree_dep, os_dep], c_args: gnu_source,
+repository_tool = executable('repository_tool', 'tool.c', dependencies: [repository_dep, dirtree_dep, os_dep], c_args: gnu_source,
   build_by_default: false)

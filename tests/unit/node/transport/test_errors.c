@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 
 #include "net_fixture.h"
+#include "privileges.h"
 
 static struct node alice;
 
@@ -124,10 +125,8 @@ END_TEST
 
 int main(void)
 {
-    if (geteuid() != 0) {
-        (void)fprintf(stderr, "needs root\n");
-        return 77; /* Meson reports this as skipped. */
-    }
+    if (!test_is_privileged("all tests"))
+        return TEST_EXIT_SKIPPED;
     TCase *cases = tcase_create("errors");
     tcase_add_test(cases, no_route_is_reported_immediately);
     tcase_add_test(cases, a_firewall_is_reported_immediately);

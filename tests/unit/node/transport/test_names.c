@@ -6,6 +6,7 @@
 #include <sys/mount.h>
 
 #include "net_fixture.h"
+#include "privileges.h"
 #include "transport/resolve.h"
 
 #define NO_RESPONSE 0xff
@@ -165,10 +166,8 @@ END_TEST
 
 int main(void)
 {
-    if (geteuid() != 0) {
-        (void)fprintf(stderr, "needs root\n");
-        return 77; /* Meson reports this as skipped. */
-    }
+    if (!test_is_privileged("all tests"))
+        return TEST_EXIT_SKIPPED;
     TCase *cases = tcase_create("names");
     tcase_add_test(cases, hosts_first_then_the_name_server);
     tcase_add_test(cases, a_name_that_does_not_exist);

@@ -12,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "os/file.h"
+#include "privileges.h"
 #include "volume/conversion.h"
 #include "volume/filesystem.h"
 #include "volume/sender.h"
@@ -260,7 +261,8 @@ START_TEST(settling_waits_until_a_removed_snapshot_is_freed)
     shell("rm -r " VOLUME "/many");
     volume_fs_remove_snapshot("a", id, 1);
     /* An open snapshot cannot be freed. */
-    ck_assert(!volume_fs_settle("a", id, &(atomic_bool){true}));
+    atomic_bool at_once = true;
+    ck_assert(!volume_fs_settle("a", id, &at_once));
     ck_assert_int_eq(close(fd), 0);
     ck_assert(volume_fs_settle("a", id, &cancelled));
     shell("test -z \"$(btrfs subvolume list -d " VOLUME "/)\"");
@@ -531,7 +533,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_size_follows_the_limit_and_the_data, 0,
                         (int)(sizeof(plans) / sizeof(plans[0])));
     suite_add_tcase(suite, tcase);
-    if (geteuid() == 0) {
+    if (test_is_privileged("the tests on loop devices")) {
         tcase = tcase_create("loop devices");
         tcase_set_timeout(tcase, 120);
         tcase_add_checked_fixture(tcase, setup, NULL);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "os/file.h"
+#include "privileges.h"
 #include "volume/sender.h"
 #include "volume/trash.h"
 #include "volume/update.h"
@@ -546,7 +547,7 @@ int main(void)
     tcase_add_test(tcase, a_live_copy_is_not_a_replica);
     tcase_add_test(tcase, removal_needs_a_proof);
     suite_add_tcase(suite, tcase);
-    if (geteuid() == 0) {
+    if (test_is_privileged("the tests on a small disk")) {
         tcase = tcase_create("disk");
         tcase_set_timeout(tcase, 120);
         tcase_add_checked_fixture(tcase, setup_disk, teardown_disk);

@@ -23,6 +23,7 @@
 #include "base/bytes.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
+#include "privileges.h"
 #include "worker/worker.h"
 
 #define KEY        "the cluster's key"
@@ -222,8 +223,8 @@ END_TEST
 
 int main(void)
 {
-    if (geteuid() != 0)
-        return 77; /* Meson reports this as skipped. */
+    if (!test_is_privileged("all tests"))
+        return TEST_EXIT_SKIPPED;
     Suite *suite = suite_create("node/worker");
     TCase *cases = tcase_create("worker");
     tcase_set_timeout(cases, 30);
