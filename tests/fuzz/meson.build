@@ -1,6 +1,5 @@
-# Each harness has a test that replays its corpus. With clang and -Dfuzz=true, it also has a libFuzzer binary, fuzz_<name>:
-#   CC=clang meson setup build-fuzz -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false
-#   fuzz_wire -max_total_time=60 -max_len=65536 NEW_INPUTS_DIR tests/fuzz/corpus/wire
+# Each harness has a test that replays its corpus. With clang and -Dfuzz=true, it also has a libFuzzer binary, fuzz_<name>,
+# which the script `run` builds and starts.
 objects_link_args = []
 foreach function : ['pvc_read', 'configs_write', 'api_port_authority', 'image_store_find', 'image_store_has', 'image_store_pin',
                     'host_capacity', 'remote_servers_find', 'nft_commit', 'podnet_is_port_held', 'runtime_choose_users',
@@ -12,44 +11,46 @@ objects_dep = declare_dependency(sources: files('objects_mutate.c', 'objects_nod
   include_directories: include_directories('../../src/agent', '../../src/ingress'), link_args: objects_link_args,
   dependencies: [api_test_dep, agent_dep, transport_dep, disk_dep, runtime_dep, image_dep, registry_dep, network_dep, device_dep, ingress_dep,
                  dns_dep, http1_dep, routing_dep, service_values_dep, nl_dep])
-# Each row is: name, dependencies, C arguments.
+# Each row is: name, dependencies.
 fuzz_harnesses = [
-  ['wire', [wire_dep], []],
-  ['manifest', [model_dep], []],
-  ['cel', [model_dep], []],
-  ['datagram', [seal_dep], []],
-  ['stream', [seal_dep], []],
-  ['membership', [membership_dep, effect_dep], []],
-  ['image', [image_dep, image_private_dep, dirtree_dep, worker_threads_dep], []],
-  ['registry', [registry_dep, registry_private_dep], []],
-  ['core', [step_dep], []],
-  ['store', [store_dep], []],
-  ['api', [api_test_dep], []],
-  ['objects', [objects_dep], []],
-  ['dns', [dns_dep], []],
-  ['protobuf', [model_dep], []],
-  ['token', [api_dep, jansson_dep], []],
-  ['http1', [http1_dep, routing_dep], []],
-  ['proxy_protocol', [http1_dep], []],
-  ['path_probe', [network_dep], []],
-  ['dockerfile', [dockerfile_dep], []],
-  ['tar', [tar_dep, tar_private_dep], []],
-  ['delta', [dirtree_dep, dirtree_private_dep], []],
-  ['channels', [websocket_dep, spdy_dep], []],
-  ['repository', [repository_private_dep], []],
-  ['grpc', [grpc_dep, device_dep, device_private_dep, csi_dep, csi_private_dep], []],
-  ['grpc_health', [runtime_dep, runtime_private_dep], []],
-  ['gauges', [agent_dep, model_dep, declare_dependency(include_directories: include_directories('../../src/agent'))], []],
-  ['seccomp_profile', [runtime_dep, runtime_private_dep], []],
+  ['wire', [wire_dep]],
+  ['manifest', [model_dep]],
+  ['cel', [model_dep]],
+  ['datagram', [seal_dep]],
+  ['stream', [seal_dep]],
+  ['membership', [membership_dep, effect_dep]],
+  ['image', [image_dep, image_private_dep, dirtree_dep, worker_threads_dep]],
+  ['registry', [registry_dep, registry_private_dep]],
+  ['core', [step_dep]],
+  ['store', [store_dep]],
+  ['api', [api_test_dep]],
+  ['objects', [objects_dep]],
+  ['dns', [dns_dep]],
+  ['protobuf', [model_dep]],
+  ['token', [api_dep, jansson_dep]],
+  ['http1', [http1_dep, routing_dep]],
+  ['proxy_protocol', [http1_dep]],
+  ['path_probe', [network_dep]],
+  ['dockerfile', [dockerfile_dep]],
+  ['tar', [tar_dep, tar_private_dep]],
+  ['delta', [dirtree_dep, dirtree_private_dep]],
+  ['channels', [websocket_dep, spdy_dep]],
+  ['repository', [repository_private_dep]],
+  ['grpc', [grpc_dep, device_dep, device_private_dep, csi_dep, csi_private_dep]],
+  ['grpc_health', [runtime_dep, runtime_private_dep]],
+  ['gauges', [agent_dep, model_dep, declare_dependency(include_directories: include_directories('../../src/agent'))]],
+  ['seccomp_profile', [runtime_dep, runtime_private_dep]],
 ]
+replay_main = static_library('replay_main', 'replay_main.c', c_args: gnu_source)
+replay_script = find_program('replay')
 foreach harness : fuzz_harnesses
   name = harness[0]
-  replay = executable('replay_' + name, name + '.c', 'replay_main.c',
-    dependencies: harness[1], c_args: harness[2] + gnu_source)
+  replay = executable('replay_' + name, name + '.c', link_whole: replay_main, dependencies: [harness[1], quick_build_dep],
+    c_args: gnu_source)
   test('fuzz/' + name, replay, args: [meson.current_source_dir() / 'corpus' / name], suite: 'fuzz', timeout: 120,
     env: ['FUZZ_WHOLE_CORPUS=1'])
+  test('fuzz/minimized/' + name, replay_script, args: [replay, name], suite: 'minimized', timeout: 300)
   if get_option('fuzz')
-    executable('fuzz_' + name, name + '.c', dependencies: harness[1],
-      c_args: harness[2] + gnu_source, link_args: ['-fsanitize=fuzzer'])
+    executable('fuzz_' + name, name + '.c', dependencies: harness[1], c_args: gnu_source, link_args: ['-fsanitize=fuzzer'])
   endif
 endforeach

@@ -266,21 +266,20 @@ int __wrap_configs_write(struct agent *agent, struct agent_pod *pod, struct pods
 
 static void build_pod_spec(const struct effect *effect, char *key)
 {
-    struct agent_pod pod = {.key = key};
+    struct agent_pod *pod = pods_add(&node.agent, effect->pod_uid);
     struct pulls_wait wait = {.reason = ""};
     struct podspec *podspec = NULL;
     struct error error = ERROR_INIT;
-    memcpy(pod.uid, effect->pod_uid, sizeof(pod.uid));
-    buf_append(&pod.tag, effect->payload.data, effect->payload.size_bytes);
-    buf_append(&pod.body, effect->body.data, effect->body.size_bytes);
-    if (podspec_build(&node.agent, &pod, &podspec, &wait, &error) == 0 &&
+    pod->key = mem_strdup(key);
+    buf_append(&pod->tag, effect->payload.data, effect->payload.size_bytes);
+    buf_append(&pod->body, effect->body.data, effect->body.size_bytes);
+    if (podspec_build(&node.agent, pod, &podspec, &wait, &error) == 0 &&
         runtime_pod_validate(&podspec->pod, &error) == 0)
         stage_counts[STAGE_POD_SPEC]++;
     else if (getenv("FUZZ_VERBOSE") != NULL)
         (void)fprintf(stderr, "pod %s: %s\n", key, error.message);
     podspec_free(podspec);
-    buf_fini(&pod.tag);
-    buf_fini(&pod.body);
+    pods_remove(&node.agent, pod);
 }
 
 /* Sets what the rig reports about the next pod. */

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # The scripts that source this file read sim_nodes.
-# What scripts/test and scripts/nightly share: the sanitizer build, its test suites, and parallel simulator runs.
+# What the levels of scripts/test share: the builds with sanitizers, Meson's test suites, and parallel simulator runs.
 # Source it after common.sh and results.sh.
 
 jobs=$(nproc)
@@ -9,35 +9,38 @@ sim_nodes=20 sim_duration_s=6
 
 export ASAN_OPTIONS=abort_on_error=1:detect_leaks=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
-# Check's default timeout of four seconds is too short for sanitized tests on a busy machine.
-export CK_DEFAULT_TIMEOUT=60 CK_TIMEOUT_MULTIPLIER=4
+SHOAL_BUILD_FUZZ=${SHOAL_BUILD_FUZZ:-$SHOAL_ROOT/build-fuzz}
 
-# Compiles everything with ASan and UBSan, but links no test program.
 # Line tables are enough for the sanitizers' reports, and are much cheaper than full debugging information.
-compile_sanitize() {
-    # shellcheck disable=SC2015
-    [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] || CC_LD=mold meson setup "$SHOAL_BUILD_SANITIZE" -Doptimization=0 \
-        -Ddebug=false -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false || return
-    ninja -C "$SHOAL_BUILD_SANITIZE" build.ninja || return
-    ninja -C "$SHOAL_BUILD_SANITIZE" -t inputs all | grep '\.o$' |
-        xargs -x -s 1000000 ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs"
-}
+sanitizer_options=(-Ddebug=false -Dc_args=-g1 '-Db_sanitize=address,undefined' -Db_lundef=false -Dwerror=true)
 
-# Also links the test programs, which mold does much faster than the default linker. They take several gigabytes, and
-# writing those can stall the disk for a minute. So run no test with a timeout until this has returned.
+# build_sanitize [TARGET...]: builds with ASan and UBSan, one source file at a time, as a plain `meson setup` does. The test
+# programs take several gigabytes. Writing those can stall the disk for a minute, so this waits for it.
+# shellcheck disable=SC2120
 build_sanitize() {
-    compile_sanitize && ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs" && sync -f "$SHOAL_BUILD_SANITIZE"
+    [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] ||
+        CC_LD=mold meson setup "$SHOAL_BUILD_SANITIZE" "$SHOAL_ROOT" -Doptimization=0 "${sanitizer_options[@]}" || return
+    ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs" "$@" && sync -f "$SHOAL_BUILD_SANITIZE"
 }
 
-# meson_suites BUILD_DIRECTORY LOG_NAME OPTION...: runs `meson test` and takes the results from its log, not from its exit
-# status. It uses one process more than there are CPUs, because the tests of the runtime mostly wait.
+# build_fuzz TARGET...: builds with clang, the sanitizers and the coverage counters of libFuzzer.
+build_fuzz() {
+    [[ -f $SHOAL_BUILD_FUZZ/build.ninja ]] || CC=clang meson setup "$SHOAL_BUILD_FUZZ" "$SHOAL_ROOT" -Dfuzz=true \
+        -Dcombine_sources=true -Doptimization=1 "${sanitizer_options[@]}" || return
+    ninja -C "$SHOAL_BUILD_FUZZ" -j "$jobs" "$@"
+}
+
+# meson_suites BUILD_DIRECTORY LOG_NAME OPTION...: runs `meson test`, as root if that is of use, and adds its results. It
+# uses two processes per CPU, because many tests mostly wait.
 meson_suites() {
     local build=$1 log=$2
+    local -a meson=(meson)
     shift 2
-    rm -f -- "$build/meson-logs/$log.json"
-    meson test -C "$build" --no-rebuild --quiet --num-processes $((jobs + 1)) --timeout-multiplier 3 \
-        --logbase "$log" "$@" >/dev/null 2>&1 || true
-    results_meson "$build" "$log"
+    ! can_create_containers || meson=(as_root "$(command -v meson)")
+    rm -f -- "$build/meson-logs/$log"-all.*
+    "${meson[@]}" test -C "$build" --no-rebuild --quiet --num-processes $((2 * jobs)) --setup all --logbase "$log" "$@" >/dev/null ||
+        results_failed_here=1
+    results_meson "$build" "$log-all"
 }
 
 # sim_seeds FIRST COUNT COMMAND...: runs COUNT seeds of the simulator, divided among one process per CPU.
