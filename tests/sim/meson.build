@@ -1,4 +1,4 @@
-sim_run = executable('shoal-sim', 'run.c', dependencies: [sim_dep])
+sim_run = executable('shoal-sim', 'run.c', dependencies: [sim_dep, quick_build_dep])
 test('sim/small', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '4', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/alone', sim_run, args: ['--nodes', '1', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/pair', sim_run, args: ['--nodes', '2', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
@@ -20,7 +20,6 @@ foreach nodes : ['2', '3', '5']
   test('sim/history-' + nodes, sim_run, args: ['--history', '--nodes', nodes, '--duration', '60', '--faults', 'all', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
 endforeach
 # Seeds that once violated an invariant. Each cause also has a unit test, because a seed's course changes with the code.
-# scripts/test runs these and the scenarios in the release build, which is five times as fast. scripts/nightly adds the sanitizers.
 foreach name, options : {
   'stale-cluster-time': '--no-api --nodes 2 --seed 105 --duration 60 --faults duplicate,reorder,partition,one-way,stall,clock,drift,slow-disk,lost-disk,restart',
   'stale-cluster-time-after-restart': '--no-api --nodes 2 --seed 7700012 --duration 60 --faults bridge,flap,clock,drift,crash,power',
@@ -62,4 +61,12 @@ test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: 
     include_directories: include_directories('../../src/sim'), c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['absences', 'full-restart', 'healing', 'kill-refused', 'kill-restart', 'kill-silent', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'sleepers', 'turnover']
   test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'scenario', timeout: 600)
+endforeach
+# The seeds that detect mutants. See ../mutations/README.md.
+foreach line : fs.read('seeds').strip().split('\n')
+  if not line.startswith('#')
+    row = line.split('\t')
+    test('sim/detects-' + row[1].split()[0], sim_run, suite: 'seeds', timeout: 300, workdir: meson.project_source_root(),
+      args: row[0].split() + ['--quiet'] + (row[0].contains('--registers') ? [] : ['--no-shrink']))
+  endif
 endforeach
