@@ -12,6 +12,7 @@ SHOAL_BUILD_CLANG=${SHOAL_BUILD_CLANG:-$SHOAL_ROOT/build-clang}
 # The binary under test. Override it to test a sanitizer build or a downloaded release.
 SHOAL_BIN=${SHOAL_BIN:-$SHOAL_BUILD_RELEASE/src/cmd/shoal}
 SHOAL_SIM=${SHOAL_SIM:-$SHOAL_BUILD_RELEASE/tests/sim/shoal-sim}
+CLANG_FORMAT_VERSION=19 # Debian 12 and 13 both have it.
 export LC_ALL=C.UTF-8
 
 if [[ -t 1 && -z ${NO_COLOR:-} ]]; then
