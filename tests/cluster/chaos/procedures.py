@@ -137,13 +137,13 @@ def reinstall(cluster, random):
 
 def back_up(cluster, random):
     path = SHARED / f'backup-{random.getrandbits(32):08x}'
-    if _attempt(cluster, random.choice(cluster.healthy()), 'state', 'save', '--with-keys', path).ok:
+    if _attempt(cluster, random.choice(cluster.healthy()), 'admin', 'state', 'save', '--with-keys', path).ok:
         cluster.backup = path
 
 
 def _restore(cluster, node, *flags):
     cluster.lose_state(node)
-    result = node.shoal('state', 'restore', cluster.backup, *flags)
+    result = node.shoal('admin', 'state', 'restore', cluster.backup, *flags)
     if not result.ok:
         raise journal.Failure(f'{node} cannot restore the backup: {result.output}')
 

@@ -101,7 +101,7 @@ def old_restore(cluster, random):
     first = _database_node(cluster)
     _protect(cluster, 2)
     cluster.backup = SHARED / 'backup'
-    cluster.must('state', 'save', '--with-keys', cluster.backup, via=first)
+    cluster.must('admin', 'state', 'save', '--with-keys', cluster.backup, via=first)
     cluster.must('cordon', first)  # The volume must not return there.
     _fail_over(cluster, random, faults.power_cut)
     _await_protection(cluster, 1)
