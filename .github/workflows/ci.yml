@@ -1,4 +1,4 @@
-# Runs scripts/test for every change and scripts/nightly once a day.
+# Runs `scripts/test full` for every change, and each part of the release tests once a day.
 name: CI
 
 on:
@@ -20,12 +20,12 @@ jobs:
   test:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: .ci/in-debian .ci/run
+      - run: .ci/in-debian scripts/test full
 
   parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -37,9 +37,9 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        run: echo "names=$(scripts/nightly --list | jq -cRn '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: echo "names=$(scripts/test release --list | jq -cRn '[inputs]')" >>"$GITHUB_OUTPUT"
 
-  nightly:
+  release:
     needs: parts
     runs-on: ubuntu-24.04
     timeout-minutes: 360
@@ -47,14 +47,14 @@ jobs:
       fail-fast: false
       matrix:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
+    env:
+      PART: ${{ matrix.part }}
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build the previous release from the history.
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2 # For kubectl, Helm, Go and actionlint.
-      - run: .ci/in-debian scripts/nightly "$PART"
-        env:
-          PART: ${{ matrix.part }}
+      - run: .ci/in-debian scripts/test release "$PART"
       - if: always()
-        run: tail -n 1 tests/release/results.tsv >>"$GITHUB_STEP_SUMMARY"
+        run: grep -P "^$PART\t" tests/release/results.tsv >>"$GITHUB_STEP_SUMMARY"

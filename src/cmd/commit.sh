@@ -1,6 +1,6 @@
 #!/bin/sh
 # Prints the commit of the source tree $1, with "-dirty" if tracked files were changed. Prints "unknown" for a tree that
-# is neither a clone nor the output of `git archive`. The record of scripts/nightly does not count as a change, because
+# is neither a clone nor the output of `git archive`. The record of the release tests does not count as a change, because
 # the binary would be linked again while tests are running it.
 # shellcheck disable=SC2016 # `git archive` replaces the placeholder (.gitattributes).
 archived='$Format:%H$'

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Runs Debian's PostgreSQL on a PVC, with pgbench and pg_amcheck in the same image. Source it after common.sh,
-# machines.sh, cluster.sh, packages.sh and expect.sh. It needs `scripts/deps nightly`.
+# machines.sh, cluster.sh, packages.sh and expect.sh. It needs `scripts/deps release`.
 
 POSTGRES_IMAGE=shoal.example/pgbench:15
 
@@ -12,7 +12,7 @@ _postgres_root() {
     cp -- "$from"/bin/{postgres,initdb,pg_ctl,psql,pgbench,pg_amcheck} "$to/bin/"
     cp -- "$from"/lib/{plpgsql,dict_snowball,amcheck}.so "$to/lib/"
     cp -a -- "$1/usr/share/postgresql/15" "$root/usr/share/postgresql/"
-    ! ldd "$to"/bin/* | grep 'not found' || die "PostgreSQL needs these libraries: run scripts/deps nightly"
+    ! ldd "$to"/bin/* | grep 'not found' || die "PostgreSQL needs these libraries: run scripts/deps release"
     for file in $(ldd "$to"/bin/* | grep -oP '\s\K/\S+' | sort -u); do
         install -D -- "$file" "$root$file"
     done

@@ -1,5 +1,6 @@
-"""Tests scripts/nightly and its record, in a small repository whose parts are stand-ins."""
+"""Tests tests/release/run and its record, in a small repository whose parts are stand-ins."""
 
+import itertools
 import os
 import pathlib
 import shutil
@@ -9,15 +10,17 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-COPIED = ["scripts/nightly", "scripts/lib/common.sh", "scripts/lib/packages.sh", "tests/lib/results.sh",
-          "tests/lib/record.sh", "tests/lib/builds.sh"]
-SCRIPTS = {
-    "scripts/deps": "",
-    "scripts/build-web-image": "",
-    "tests/release/x-good": "echo 'record: 3 rows'; echo '2 passed, 0 failed'",
-    "tests/release/x-mixed": "test -e build-fixed",
-    "tests/release/x-upgrade": "exit 77",
-    "tests/release/y-slow": "trap 'exit 130' INT; echo >build-started; while sleep 0.05; do :; done",
+COPIED = ["tests/release/run", "scripts/lib/common.sh", "tests/lib/results.sh", "tests/lib/record.sh"]
+SCRIPTS = ["scripts/deps", "scripts/build-web-image"]
+SLOW = "trap 'exit 130' INT; echo >build-started; while sleep 0.05; do :; done"
+PARTS = {
+    "x-good": ("1", "echo 'record: 3 rows'; echo '2 passed, 0 failed'"),
+    "x-mixed": ("1", "echo FAILED: $PWD/file; echo more; test -e build-fixed; true"),
+    "y-slow": ("1", SLOW),
+    "y-slow-alone": ("alone", SLOW),
+    "lane-1": ("1", "echo one | timeout 20 tee build-pipe"),
+    "lane-2": ("2", "timeout 20 cat build-pipe"),
+    "lane-alone": ("alone", "mkfifo build-pipe"),
 }
 
 
@@ -29,10 +32,12 @@ class Record(unittest.TestCase):
         for name in COPIED:
             shutil.copy(ROOT / name, self.root / name)
         with open(self.root / "scripts/lib/common.sh", "a") as common:
-            common.write("need_root() { :; }\nbuild_release() { :; }\n")
-        for name, text in SCRIPTS.items():
-            (self.root / name).write_text(f"#!/bin/sh\n{text}\n")
+            common.write("id() { echo 0; }\nninja() { :; }\nbuild_release() { :; }\n")
+        for name in SCRIPTS:
+            (self.root / name).write_text("#!/bin/sh\n")
             (self.root / name).chmod(0o755)
+        (self.root / "tests/release/parts.tsv").write_text("header\n" + "".join(
+            f"{name}\t1\t{lane}\techo {name} >>build-runs; {command}\t-\n" for name, (lane, command) in PARTS.items()))
         (self.root / ".gitignore").write_text("/build*\n")
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("SHOAL_")}
         self.environment["TMPDIR"] = str(self.root / "build-tmp")
@@ -49,61 +54,66 @@ class Record(unittest.TestCase):
         self.git("commit", "-m", "change")
         return self.git("rev-parse", "--short=8", "HEAD").strip()
 
-    def nightly(self, *arguments):
-        return subprocess.run([self.root / "scripts/nightly", *arguments], env=self.environment, capture_output=True, text=True)
+    def release(self, *arguments):
+        return subprocess.run([self.root / "tests/release/run", *arguments], env=self.environment, capture_output=True, text=True)
 
     def rows(self, *columns):
         header, *rows = [line.split("\t") for line in (self.root / "tests/release/results.tsv").read_text().splitlines()]
         return [" ".join(row[header.index(column)] for column in columns) for row in rows]
 
+    def runs(self):
+        return (self.root / "build-runs").read_text().split()
+
     def test_every_result_is_recorded(self):
-        run = self.nightly("x-*")
+        run = self.release("x-*")
         self.assertEqual((run.returncode, run.stdout.splitlines()[-1]), (1, "1 passed, 1 failed"))
         self.assertEqual(self.rows("part", "result", "detail"),
-                         ["x-good passed 3 rows; 2 passed, 0 failed", "x-mixed failed -", "x-upgrade needs-release -"])
+                         ["x-good passed 3 rows; 2 passed, 0 failed", "x-mixed failed FAILED: file"])
         self.assertEqual(set(self.rows("commit")), {self.first})
-        status = self.nightly("--status")
+        status = self.release("--status")
         self.assertEqual(status.returncode, 1)
-        self.assertRegex(status.stdout, rf"(?s)x-mixed +failed +{self.first}.*y-slow +never run +\n")
+        self.assertRegex(status.stdout, rf"(?s)x-mixed +failed +{self.first}.*y-slow +never-run")
 
-    def test_a_part_that_needs_a_release_is_not_a_failure(self):
-        self.assertEqual(self.nightly("x-upgrade").returncode, 0)
+    def test_the_lanes_run_side_by_side_after_the_other_parts(self):
+        self.assertEqual(self.release("lane-*").stdout.splitlines()[-1], "3 passed, 0 failed")
+        self.assertEqual(self.rows("result"), ["passed"] * 3)
 
     def test_resume_repeats_only_what_did_not_pass(self):
-        self.nightly("x-*")
+        self.release("x-*")
         self.commit()  # Only the record has changed.
         (self.root / "build-fixed").touch()
-        self.assertEqual(self.nightly("--resume", "x-*").returncode, 0)
-        self.assertEqual(self.rows("part", "result")[1:], ["x-mixed failed", "x-upgrade needs-release", "x-mixed passed"])
+        self.assertEqual(self.release("--resume", "x-*").returncode, 0)
+        self.assertEqual(self.rows("part", "result"), ["x-good passed", "x-mixed passed"])
+        self.assertEqual(self.runs(), ["x-good", "x-mixed", "x-mixed"])
 
     def test_resume_after_a_change_needs_a_commit(self):
-        self.nightly("x-good")
+        self.release("x-good")
         (self.root / "source.c").touch()
         second = self.commit()
-        self.nightly(f"--resume={self.first}", "x-good")
+        self.release(f"--resume={self.first}", "x-good")
         self.assertEqual(self.rows("commit"), [self.first])
-        self.nightly("--resume", "x-good")
-        self.assertEqual(self.rows("commit"), [self.first, second])
+        self.release("--resume", "x-good")
+        self.assertEqual(self.rows("commit"), [second])
 
     def test_uncommitted_changes_are_marked_and_do_not_count(self):
         (self.root / "source.c").touch()
-        self.nightly("x-good")
-        self.nightly(f"--resume={self.first}", "x-good")
-        self.assertEqual(self.rows("commit"), [self.first + "+"] * 2)
+        self.release("x-good")
+        self.release(f"--resume={self.first}", "x-good")
+        self.assertEqual((self.rows("commit"), self.runs()), ([self.first + "+"], ["x-good"] * 2))
 
     def test_a_stopped_run_is_recorded(self):
         os.mkfifo(self.root / "build-started")
-        for number in [signal.SIGINT, signal.SIGKILL]:
-            run = subprocess.Popen([self.root / "scripts/nightly", "y-slow", "x-good"], env=self.environment,
+        for number, part in itertools.product([signal.SIGINT, signal.SIGKILL], ["y-slow", "y-slow-alone"]):
+            run = subprocess.Popen([self.root / "tests/release/run", part, "x-good"], env=self.environment,
                                    start_new_session=True, stderr=subprocess.DEVNULL,
                                    preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
             (self.root / "build-started").read_text()
             os.killpg(run.pid, number)
             self.assertNotEqual(run.wait(), 0)
-        self.assertEqual(self.rows("part", "result"), ["y-slow interrupted"] * 2)
+        self.assertEqual(self.rows("part", "result"), ["y-slow interrupted", "y-slow-alone interrupted"])
 
     def test_unknown_parts_are_rejected_before_anything_runs(self):
-        self.assertIn("no part matches 'z'", self.nightly("x-good", "z").stderr)
+        self.assertIn("no part matches 'z'", self.release("x-good", "z").stderr)
         self.assertFalse((self.root / "tests/release/results.tsv").exists())
 
 

@@ -18,7 +18,7 @@ chaos_image_root() {
     cp -- "$debian"/usr/lib/postgresql/15/bin/{postgres,initdb} "$root/usr/lib/postgresql/15/bin/"
     cp -- "$debian"/usr/lib/postgresql/15/lib/{plpgsql,dict_snowball}.so "$root/usr/lib/postgresql/15/lib/"
     cp -a -- "$debian/usr/share/postgresql/15" "$root/usr/share/postgresql/"
-    ! ldd "$root"/usr/lib/postgresql/15/bin/* | grep 'not found' || die "PostgreSQL needs these libraries: run scripts/deps nightly"
+    ! ldd "$root"/usr/lib/postgresql/15/bin/* | grep 'not found' || die "PostgreSQL needs these libraries: run scripts/deps release"
     for file in $(ldd "$root"/usr/lib/postgresql/15/bin/* | grep -oP '\s\K/\S+' | sort -u); do
         install -D -- "$file" "$root$file"
     done
