@@ -130,7 +130,7 @@ static void take_status(struct session *session)
     if (strcmp(field_text(status, "status"), "Success") == 0)
         session->code = CLI_OK;
     else if (strcmp(field_text(cause, "reason"), "ExitCode") == 0)
-        session->code = atoi(field_text(cause, "message")); /* NOLINT: 0 is no failure's */
+        session->code = atoi(field_text(cause, "message"));
     else if (session->failure != NULL)
         (void)error_set(session->failure, ERROR_INVALID, "%s", field_text(status, "message"));
     else

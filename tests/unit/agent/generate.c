@@ -32,7 +32,7 @@ static json_t *pick(struct prng *prng, const char *const *texts, size_t count)
 static json_t *repeated(const char *before, char c, size_t count)
 {
     char *text = mem_alloc(1, strlen(before) + count + 1);
-    strcpy(text, before); /* NOLINT: allocated for it */
+    strcpy(text, before);
     memset(text + strlen(before), c, count);
     json_t *json = json_string(text);
     mem_free(text);

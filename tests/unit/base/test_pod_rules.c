@@ -8,7 +8,7 @@
 static char *repeated(char c, size_t count, const char *before)
 {
     char *text = mem_alloc(1, strlen(before) + count + 1);
-    strcpy(text, before); /* NOLINT: allocated for it */
+    strcpy(text, before);
     memset(text + strlen(before), c, count);
     return text;
 }

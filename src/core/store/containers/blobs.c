@@ -24,7 +24,7 @@ void blobs_fini(struct blobs *blobs)
 static uint8_t *carve(struct blobs *blobs, size_t size_bytes)
 {
     if (blobs->free_bytes < size_bytes) {
-        MEM_GROW(blobs->blocks, blobs->blocks_count, blobs->blocks_capacity); /* NOLINT: pointers */
+        MEM_GROW(blobs->blocks, blobs->blocks_count, blobs->blocks_capacity);
         blobs->blocks[blobs->blocks_count++] = mem_alloc(1, BLOCK_BYTES);
         blobs->free_bytes = BLOCK_BYTES;
     }

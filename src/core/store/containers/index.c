@@ -214,7 +214,7 @@ static void runs_add(struct index *index, size_t position, struct index_run *run
 {
     if (index->hash != NULL)
         MEM_GROW(index->heads, index->runs_count, index->heads_capacity);
-    MEM_GROW(index->runs, index->runs_count, index->runs_capacity); /* NOLINT: of pointers */
+    MEM_GROW(index->runs, index->runs_count, index->runs_capacity);
     size_t moved = index->runs_count++ - position;
     memmove(index->runs + position + 1, index->runs + position, moved * sizeof(index->runs[0]));
     index->runs[position] = run;

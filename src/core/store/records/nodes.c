@@ -126,8 +126,7 @@ static void drop_status(struct store *store, uint32_t id)
     store->records_bytes -= intern_key(status).size_bytes;
     store->statuses_count--;
     record_reader_forget(store->reader, NUMBER_OF_STATUS | id);
-    MEM_GROW(store->old_statuses, store->old_statuses_count, /* NOLINT: of pointers */
-             store->old_statuses_capacity);
+    MEM_GROW(store->old_statuses, store->old_statuses_count, store->old_statuses_capacity);
     store->old_statuses[store->old_statuses_count++] = status;
     node->status = NULL;
 }

@@ -137,7 +137,7 @@ static int enable_below(const char *directory, const char *controller, struct er
         return error_set_errno(error, errno, "%s", path);
     text[0] = ' ';
     text[strcspn(text, "\n")] = 0;
-    strcat(text, " "); /* NOLINT: one byte was kept for it */
+    strcat(text, " ");
     snprintf(word, sizeof(word), " %s ", controller);
     if (strstr(text, word) != NULL)
         return 0;

@@ -145,7 +145,7 @@ static int write_filter(const struct setup_program *how)
 {
     if (how->bpf == NULL)
         return 0;
-    int fd = memfd_create("filter", 0); /* NOLINT: stays over exec */
+    int fd = memfd_create("filter", 0); /* Inherited across exec. */
     if (fd < 0 || write(fd, how->bpf, how->bpf_bytes) != (ssize_t)how->bpf_bytes ||
         lseek(fd, 0, SEEK_SET) < 0)
         return -1;

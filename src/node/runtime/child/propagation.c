@@ -37,12 +37,12 @@ bool propagation_is_on(int fd)
     FILE *file = fopen("/proc/self/mountinfo", "re");
     while (file != NULL && id >= 0 && !found && getline(&line, &size_bytes, file) > 0) {
         char *end = strstr(line, " - ");
-        found = atoi(line) == id; /* NOLINT: the kernel writes numbers */
+        found = atoi(line) == id;
         if (end != NULL)
             *end = '\0';
         is_shared = found && strstr(line, " shared:") != NULL;
     }
-    free(line); /* NOLINT: getline's own malloc */
+    free(line); /* Allocated by getline. */
     if (file != NULL)
         (void)fclose(file);
     return is_shared;

@@ -71,7 +71,7 @@ static int hold_remote(const struct launch_pod *launch, struct step_failure *fai
     char path[PATH_MAX];
     for (size_t i = 0; i < launch->volumes_count; i++)
         if (launch->volumes[i].kind == RUNTIME_VOLUME_REMOTE &&
-            /* NOLINTNEXTLINE: stays over exec */
+            /* Inherited across exec. */
             open(target_of(launch, &launch->volumes[i], path), O_PATH | O_DIRECTORY) < 0)
             return step_fail(failure, STEP_VOLUME, errno, "%s", path);
     return 0;

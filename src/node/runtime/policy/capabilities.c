@@ -26,7 +26,7 @@ static int mask_of(const char *name, uint64_t *ret_mask, struct error *error)
     char full[32] = "cap_";
     cap_value_t value;
     if (strlen(bare) < sizeof(full) - 4) {
-        strcpy(full + 4, bare); /* NOLINT: bounded by the line above */
+        strcpy(full + 4, bare);
         if (cap_from_name(full, &value) == 0 && value <= CAP_LAST_CAP) {
             *ret_mask = BIT(value);
             return 0;

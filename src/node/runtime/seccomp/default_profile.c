@@ -110,7 +110,7 @@ static uint32_t newest_known_call(void)
     for (int call = CALL_NUMBER_MAX; call > 0; call--) {
         char *name = seccomp_syscall_resolve_num_arch(SCMP_ARCH_NATIVE, call);
         if (name != NULL) {
-            free(name); /* NOLINT: libseccomp's own malloc */
+            free(name); /* Allocated by libseccomp. */
             return (uint32_t)call;
         }
     }

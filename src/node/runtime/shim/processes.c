@@ -37,7 +37,7 @@ struct pod *shim_find_pod(struct shim *shim, const char *id)
     struct pod key = {0};
     if (id == NULL || strlen(id) >= sizeof(key.id))
         return NULL;
-    strcpy(key.id, id); /* NOLINT: bounded by the line above */
+    strcpy(key.id, id);
     return RB_FIND(shim_pods, &shim->pods, &key);
 }
 

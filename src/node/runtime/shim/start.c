@@ -151,7 +151,7 @@ void shim_start_pod(struct shim *shim, uint64_t call_id, struct bytes body, stru
     process_init(&pod->process, PROCESS_POD);
     LIST_INIT(&pod->instances);
     pod->until_ms = UINT64_MAX;
-    strcpy(pod->id, launch.pod_id); /* NOLINT: length checked above */
+    strcpy(pod->id, launch.pod_id);
     if (spawn_pod(shim, &launch, &pod->process, &fds, &failure) < 0) {
         reply_failure(shim, call_id, ERROR_IO, &failure);
         mem_free(pod);

@@ -44,7 +44,7 @@ static const struct tarball_notes notes = {.warn = say};
 
 static void shell(const char *script)
 {
-    ck_assert_msg(system(script) == 0, "%s", script); /* NOLINT: the words are ours */
+    ck_assert_msg(system(script) == 0, "%s", script);
 }
 
 static int new_stream(void)

@@ -529,7 +529,6 @@ END_TEST
 
 static unsigned binds_count;
 
-/* NOLINTBEGIN: the linker's --wrap chooses these names. */
 int __real_bind(int fd, const struct sockaddr *address, socklen_t size_bytes);
 int __wrap_bind(int fd, const struct sockaddr *address, socklen_t size_bytes);
 int __wrap_bind(int fd, const struct sockaddr *address, socklen_t size_bytes)
@@ -537,7 +536,6 @@ int __wrap_bind(int fd, const struct sockaddr *address, socklen_t size_bytes)
     binds_count++;
     return __real_bind(fd, address, size_bytes);
 }
-/* NOLINTEND */
 
 /* Anyone can create such flows, and it takes a socket to test whether an address is local. */
 START_TEST(udp_flows_to_unused_ports_cost_no_system_calls)

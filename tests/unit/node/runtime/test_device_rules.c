@@ -23,8 +23,8 @@ START_TEST(rules_are_formatted_for_cgroup_v1)
     for (size_t i = 0; i < count; i++) {
         char text[DEVICE_RULE_TEXT_BYTES];
         device_rule_text(&rules[i], text);
-        strcat(all, text); /* NOLINT: short */
-        strcat(all, "\n"); /* NOLINT */
+        strcat(all, text);
+        strcat(all, "\n");
     }
     ck_assert_str_eq(all, "c *:* m\nb *:* m\nc 1:3 rwm\nc 1:5 rwm\nc 1:7 rwm\nc 1:8 rwm\n"
                           "c 1:9 rwm\nc 5:0 rwm\nc 5:2 rwm\nc 136:* rwm\nc 195:0 rwm\n"

@@ -301,7 +301,6 @@ START_TEST(host_network_pods_get_the_host_hosts_file)
     struct rig_spec spec;
     char hosts[65536];
     ck_assert_int_gt(file_read_string(AT_FDCWD, "/etc/hosts", hosts, sizeof(hosts) - 64), 0);
-    /* NOLINTNEXTLINE: space was left for it */
     strcat(hosts, "\n# Entries added by HostAliases.\n10.9.8.7\tneighbor\n");
     rig_script(&rig, &spec, 1, "cat /etc/hosts");
     spec.pod.host_network = true;

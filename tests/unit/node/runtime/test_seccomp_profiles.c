@@ -30,7 +30,7 @@
 static struct bytes quoted(const char *text, char *out, size_t out_bytes)
 {
     ck_assert_uint_lt(strlen(text), out_bytes);
-    strcpy(out, text); /* NOLINT: checked */
+    strcpy(out, text);
     for (char *c = out; *c != '\0'; c++)
         *c = *c == '\'' ? '"' : *c;
     return (struct bytes){.data = (const uint8_t *)out, .size_bytes = strlen(out)};
