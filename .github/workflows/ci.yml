@@ -25,7 +25,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: .ci/in-debian scripts/test full
+      - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test full
 
   parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -49,12 +49,13 @@ jobs:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     env:
       PART: ${{ matrix.part }}
+      DEBIAN: 12 # Many parts unpack its programs.
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build the previous release from the history.
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2 # For kubectl, Helm, Go and actionlint.
-      - run: .ci/in-debian scripts/test release "$PART"
+      - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test release "$PART"
       - if: always()
         run: grep -P "^$PART\t" tests/release/results.tsv >>"$GITHUB_STEP_SUMMARY"
