@@ -59,7 +59,7 @@ void host_submit(void *context, const struct core_request *request,
     struct event event = {.kind = EVENT_REQUEST, .request = *request};
     event.request.id = submit->id;
     struct error error = ERROR_INIT;
-    if (cannot_store(agent, request, &error)) {
+    if (request->verb != CORE_FETCH && cannot_store(agent, request, &error)) {
         agent->submits->pending = submit->next;
         if (reply != NULL)
             reply(user, error.code, error.message, (struct bytes){.data = NULL});

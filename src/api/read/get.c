@@ -20,7 +20,7 @@ static void send_object(struct api_request *request, int status, json_t *object)
 void get_handle(struct api_request *request, const struct resource_path *path)
 {
     struct view view;
-    if (!view_parse(request, path->kind, &view))
+    if (pending_fetch_workload(request, path) || !view_parse(request, path->kind, &view))
         return;
     json_t *json = object_find(request->api, path);
     quarantine_warn(request, json);

@@ -13,6 +13,7 @@
 #include "kinds/kinds.h"
 #include "read.h"
 #include "remainders.h"
+#include "request/pending.h"
 #include "watch/flush.h"
 #include "watch/snapshot.h"
 #include "watch/watches.h"
@@ -324,6 +325,12 @@ void list_handle(struct api_request *request, const struct resource_path *path)
     if (!list_options_parse(request, &options) || !view_parse(request, path->kind, &view))
         return;
     view_narrow(&view, &narrow);
+    const bool reads_present =
+        options.watch ? options.initial_events : !options.continues && !options.exact;
+    if (reads_present && pending_fetch_workload(request, &narrow)) {
+        view_fini(&view);
+        return;
+    }
     /* Both take ownership of the view. */
     if (options.watch)
         watch_handle(request, &narrow, &view, &options);

@@ -57,27 +57,46 @@ static void on_fetched(void *user, enum error_code code, const char *message, st
         request_restart(request);
 }
 
-void pending_fetch_key(struct api_request *request, const struct model_key *key)
+static void fetch_and_restart(struct api_request *request, const struct model_key *key,
+                              enum core_commit commit)
 {
     const struct api_host *host = &request->api->host;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct core_request core_request = {.verb = CORE_FETCH,
-                                              .key = model_key_format(key, text)};
+    const struct core_request core_request = {
+        .verb = CORE_FETCH, .key = model_key_format(key, text), .commit = commit};
     host->submit(host->context, &core_request, on_fetched, request_await(request, true));
 }
 
-void pending_fetch_missing(struct api_request *request, const struct resource_path *path)
+void pending_fetch_key(struct api_request *request, const struct model_key *key)
+{
+    fetch_and_restart(request, key, CORE_COMMIT_LOCAL);
+}
+
+/* Returns false if the request has already fetched the object, or if there is no node to query. */
+static bool fetch_once(struct api_request *request, const struct resource_path *path,
+                       enum core_commit commit)
 {
     struct model_key key;
     if (request->fetched || !path->kind->writable || path->kind->unreplicated ||
         !core_has_coordinators(request->api->host.core) ||
         !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name)) {
-        respond_not_found(request, path->kind, path->name);
-        return;
-    }
+                      path->name))
+        return false;
     request->fetched = true;
-    pending_fetch_key(request, &key);
+    fetch_and_restart(request, &key, commit);
+    return true;
+}
+
+void pending_fetch_missing(struct api_request *request, const struct resource_path *path)
+{
+    if (!fetch_once(request, path, CORE_COMMIT_LOCAL))
+        respond_not_found(request, path->kind, path->name);
+}
+
+bool pending_fetch_workload(struct api_request *request, const struct resource_path *path)
+{
+    return path->name != NULL && path->kind->pod_keys != NULL && !path->kind->standalone &&
+           fetch_once(request, path, CORE_COMMIT_PREFER_COORDINATED);
 }
 
 void pending_ignore_reply(void *user, enum error_code code, const char *message,

@@ -17,6 +17,10 @@ void pending_fetch_key(struct api_request *request, const struct model_key *key)
 /* Responds that the object at `path` does not exist, unless its coordinator has it. In that case
  * the request is restarted. */
 void pending_fetch_missing(struct api_request *request, const struct resource_path *path);
+/* Call it before reading `path`. If that names one workload, fetches the coordinator's version and
+ * returns true; the request is then restarted. The status of a stale copy would report the previous
+ * rollout as complete (docs/adr/0253). */
+bool pending_fetch_workload(struct api_request *request, const struct resource_path *path);
 /* The reply callback for writes whose result is not needed. */
 void pending_ignore_reply(void *user, enum error_code code, const char *message,
                           struct bytes object);

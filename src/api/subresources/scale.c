@@ -169,6 +169,8 @@ void scale_handle(struct api_request *request, const struct resource_path *path)
         {WRITE_REVIEWING, scale_workload},
         WRITE_STAGES_END,
     };
+    if (request->method == HTTP1_GET && pending_fetch_workload(request, path))
+        return;
     json_t *workload = request->method == HTTP1_GET ? object_find(request->api, path) : NULL;
     if (request->method != HTTP1_GET)
         write_start(request, stages);

@@ -187,9 +187,10 @@ START_TEST(a_late_pod_gives_its_workload_a_new_revision)
     struct rig_connection workloads;
     char listed[32];
     deliver(&versions[1]);
-    request("GET", DEPLOYMENTS "/web", NULL, 200);
-    (void)snprintf(listed, sizeof(listed), "%s",
-                   field_text(response.json, "metadata.resourceVersion"));
+    request("GET", DEPLOYMENTS, NULL, 200); /* A get would wait for the peer. */
+    const json_t *item = json_array_get(json_object_get(response.json, "items"), 0);
+    ck_assert_ptr_nonnull(item);
+    (void)snprintf(listed, sizeof(listed), "%s", field_text(item, "metadata.resourceVersion"));
     watcher_open(&rig, &workloads, DEPLOYMENTS, "", "");
     json_decref(watcher_take(&workloads, NULL));
     deliver(&late);

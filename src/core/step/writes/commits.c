@@ -20,6 +20,9 @@
 #define TIMEOUT_MS 20000
 /* How long CORE_FETCH waits, and CORE_COMMIT_PREFER_COORDINATED on a node without a majority. */
 #define PATIENCE_MS 200
+/* How long a CORE_FETCH with CORE_COMMIT_PREFER_COORDINATED waits on a node with a majority. By
+ * then, a failed coordinator has been declared dead and its successor has responded. */
+#define READ_PATIENCE_MS 5000
 /* How long a restarted node waits for the members on its disk to respond. Until they do, it would
  * consider itself the coordinator of every key. */
 #define START_WAIT_MS 1000
@@ -322,6 +325,9 @@ void commits_leave_trail(struct core *core)
 
 static boot_ms_t expiry_of(const struct core *core, const struct commit *commit)
 {
+    if (commit->request.verb == CORE_FETCH &&
+        commit->request.commit == CORE_COMMIT_PREFER_COORDINATED && !majority_is_lost(core))
+        return commit->begin_boot_ms + READ_PATIENCE_MS;
     return commit->begin_boot_ms + (is_impatient(core, commit) ? PATIENCE_MS : TIMEOUT_MS);
 }
 
