@@ -15,6 +15,10 @@
 #include "output/table.h"
 #include "rollout.h"
 
+/* A controller records a revision after the write of its template, possibly on another node. */
+#define RECORDING_WAIT_MS 6000
+#define RECORDING_POLL_MS 100
+
 static const struct cli_option history_options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "revision", .value = "NUMBER", .help = "Print the pod template of this revision"},
@@ -51,15 +55,10 @@ static json_t *revisions_of(const json_t *all, const json_t *workload)
     return revisions;
 }
 
-long rollout_find_revision(struct client *client, const struct model_kind_info *kind,
-                           const char *namespace_name, const json_t *workload)
+/* Returns the number of the newest revision if it has the workload's template, and otherwise 0. */
+static long current_revision(const struct model_kind_info *kind, const json_t *revisions,
+                             const json_t *workload)
 {
-    struct error ignored = ERROR_INIT;
-    json_auto_t *all = NULL;
-    if (kind->revisions == NULL)
-        return 0;
-    (void)resource_list(client, kind->revisions, namespace_name, &all, &ignored);
-    json_auto_t *revisions = revisions_of(all, workload);
     const json_t *newest = json_array_get(revisions, json_array_size(revisions) - 1);
     json_auto_t *recorded =
         json_pack("{s:{s:o*}}", "spec", "template", model_revision_template(newest));
@@ -69,11 +68,24 @@ long rollout_find_revision(struct client *client, const struct model_kind_info *
     return is_current ? model_revision_of(newest) : 0;
 }
 
+long rollout_find_revision(struct client *client, const struct model_kind_info *kind,
+                           const char *namespace_name, const json_t *workload)
+{
+    struct error ignored = ERROR_INIT;
+    json_auto_t *all = NULL;
+    if (kind->revisions == NULL)
+        return 0;
+    (void)resource_list(client, kind->revisions, namespace_name, &all, &ignored);
+    json_auto_t *revisions = revisions_of(all, workload);
+    return current_revision(kind, revisions, workload);
+}
+
 struct subject {
     struct resources resources;
     struct client *client;
     json_t *revisions;
-    long reverted; /* From ROLLOUT_ANNOTATION_REVERTED, or 0. */
+    bool is_recorded; /* The last of `revisions` has the current template. */
+    long reverted;    /* From ROLLOUT_ANNOTATION_REVERTED, or 0. */
 };
 
 static void subject_fini(struct subject *subject)
@@ -82,11 +94,27 @@ static void subject_fini(struct subject *subject)
     json_decref(subject->revisions);
 }
 
+static int subject_refresh(struct subject *subject, const char *namespace_name, struct error *error)
+{
+    const struct resource *resource = &subject->resources.items[0];
+    json_auto_t *workload = NULL, *all = NULL;
+    if (resource_get(subject->client, resource->kind, namespace_name, resource->name, &workload,
+                     error) < 0 ||
+        resource_list(subject->client, resource->kind->revisions, namespace_name, &all, error) < 0)
+        return -1;
+    json_decref(subject->revisions);
+    subject->revisions = revisions_of(all, workload);
+    subject->is_recorded = current_revision(resource->kind, subject->revisions, workload) != 0;
+    subject->reverted = strtol(json_text(json_object_get(field_at(workload, "metadata.annotations"),
+                                                         ROLLOUT_ANNOTATION_REVERTED)),
+                               NULL, 10);
+    return 0;
+}
+
 static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
                         struct subject *subject, struct error *error)
 {
     const struct model_kind_info *kind = NULL;
-    json_auto_t *workload = NULL, *all = NULL;
     *subject = (struct subject){.client = NULL};
     int result = resources_parse(arguments, &subject->resources, error);
     if (result == 0)
@@ -96,17 +124,12 @@ static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
         result = error_set(error, ERROR_INVALID, "specify one workload, such as deployment NAME");
     if (result == 0)
         result = cli_connect(cli, arguments, &subject->client, error);
-    if (result == 0)
-        result = resource_get(subject->client, kind, resource_namespace(arguments),
-                              subject->resources.items[0].name, &workload, error);
-    if (result == 0)
-        result = resource_list(subject->client, kind->revisions, resource_namespace(arguments),
-                               &all, error);
-    if (result == 0)
-        subject->revisions = revisions_of(all, workload);
-    subject->reverted = strtol(json_text(json_object_get(field_at(workload, "metadata.annotations"),
-                                                         ROLLOUT_ANNOTATION_REVERTED)),
-                               NULL, 10);
+    for (uint32_t waited_ms = 0; result == 0; waited_ms += RECORDING_POLL_MS) {
+        result = subject_refresh(subject, resource_namespace(arguments), error);
+        if (result < 0 || subject->is_recorded || waited_ms >= RECORDING_WAIT_MS)
+            break;
+        client_sleep(subject->client, RECORDING_POLL_MS);
+    }
     return result;
 }
 
@@ -198,7 +221,12 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
     struct subject subject;
     int code = CLI_OK;
     const json_t *revision = NULL;
-    if (subject_read(cli, arguments, &subject, &error) == 0)
+    int result = subject_read(cli, arguments, &subject, &error);
+    if (result == 0 && !subject.is_recorded && cli_value(arguments, "to-revision") == NULL)
+        result = error_set(&error, ERROR_UNAVAILABLE,
+                           "the current template has no revision yet, so the previous one is "
+                           "unknown; try again, or use --to-revision");
+    if (result == 0)
         revision = find(subject.revisions, cli_value(arguments, "to-revision"), &error);
     if (revision != NULL && cli_value(arguments, "to-revision") == NULL && subject.reverted > 0 &&
         model_revision_of(revision) == subject.reverted)
