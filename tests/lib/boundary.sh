@@ -30,7 +30,7 @@ boundary_test() {
     boundary_driver_start
     boundary_bystanders | machine_exec m1 shoal apply -f -
     await_ready m1 2
-    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n env "MACHINES_DIR=$MACHINES_DIR" \
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n env "MACHINES_DIR=$MACHINES_DIR" "PYTHONPATH=$SHOAL_ROOT/tests/lib" \
         python3 -B "$SHOAL_ROOT/tests/cluster/boundary/main.py" "$1" "$(machine_address m1)" m1 m2 "${@:2}" ||
         fail "the agents logged: $(tail -n 30 -- "$(machine_log m1 agent)" "$(machine_log m2 agent)")"
     await 60 boundary_bystanders_ready || fail "the pods that were running are not Ready: $(pods_table m1)"

@@ -9,6 +9,8 @@ import ssl
 import sys
 import time
 
+import calibration
+
 TENANT_URL = re.compile(r"/apis?/(?:([^/]+)/)?v[^/]+/namespaces/default/([^/?]+)")
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
 REVIEWS = "/apis/authorization.k8s.io/v1"
@@ -134,5 +136,8 @@ class Cluster:
             longest_ms = self.guarded(agent, agent.longest_iteration_ms)
             self.longest_ms = max(self.longest_ms, longest_ms)
             if longest_ms > max(self.iteration_ms_max, self.last_ms.get(agent, 0)):
-                self.fail(f"the agent of {agent.name} stalled{when}; its longest recent iteration took {longest_ms} ms")
+                limit_ms = calibration.scale(self.iteration_ms_max)  # the load of the machine changes during a run
+                if longest_ms > limit_ms:
+                    self.fail(f"the agent of {agent.name} stalled{when}; its longest recent iteration took {longest_ms} ms, "
+                              f"and the calibrated limit is {limit_ms:.0f} ms")
             self.last_ms[agent] = longest_ms

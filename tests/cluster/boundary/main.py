@@ -26,8 +26,8 @@ from cluster import Cluster
 PODS = "/api/v1/namespaces/default/pods"
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 BATCH_SIZE = 12
-# The same work takes twice the CPU time on a slow or busy machine. The short form shares its machine with other tests,
-# so it detects only a cost that is out of proportion to the input. The full form enforces the agent's own limit.
+# The short form detects only a cost that is out of proportion to the input. The full form enforces the agent's own limit.
+# Both are scaled by tests/lib/calibration.py.
 ITERATION_MS_MAX = {"short": 1000, "full": 200}
 DATA_BYTES_MAX = 1 << 20
 NAME_BYTES_MAX = 317  # the short form stores names of the greatest length, but starts no pods with them
