@@ -695,9 +695,9 @@ class Http(unittest.TestCase):
         self.assertIn(frame2(3, 0, 1, b"")[3:9], answer)  # RST_STREAM
         self.assertIn(b"one / " if b"one / " in answer else b"two / ", answer)
         resets = b"".join(frame2(1, 5, stream, head) + frame2(3, 0, stream, b"\0\0\0\x08") for stream in range(1, 8001, 2))
-        started = time.monotonic()
-        self.assertIn(b"\x07\0", self.raw(begin + resets))  # GOAWAY, then the connection closes
-        self.assertLess(time.monotonic() - started, 9)
+        _, goaway, payload = self.raw(begin + resets).rpartition(frame2(7, 0, 0, b"")[3:9])
+        self.assertTrue(goaway)
+        self.assertLess(int.from_bytes(payload[:4], "big"), 7999, "the proxy accepted every stream")
         self.assertEqual(self.ask("/")[0], 200)
 
     def test_counts(self):

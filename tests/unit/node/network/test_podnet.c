@@ -4,10 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <net/if.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 
 #include "netns.h"
 
@@ -101,15 +102,16 @@ START_TEST(first_connections_are_not_delayed)
     podnet_gateway(podnet, &gateway);
     int listener = netns_listen(node, &gateway, SOCK_STREAM, 80);
     for (unsigned number = 1; number <= 40; number++) {
-        struct timespec before, after;
+        struct tcp_info info;
         int pod = netns_new();
         attach(podnet, pod, number, &pod_address);
-        clock_gettime(CLOCK_MONOTONIC, &before);
-        ck_assert_int_eq(netns_connect(pod, &gateway, 80), 0);
-        clock_gettime(CLOCK_MONOTONIC, &after);
-        ck_assert_int_lt((after.tv_sec - before.tv_sec) * 1000 +
-                             (after.tv_nsec - before.tv_nsec) / 1000000,
-                         900);
+        int client = netns_stream(pod, &gateway, 80);
+        ck_assert_int_eq(
+            getsockopt(client, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}), 0);
+        ck_assert_uint_eq(info.tcpi_total_retrans, 0);
+        /* The kernel's own measurement shows a lost ARP request, but not a busy host. */
+        ck_assert_uint_lt(info.tcpi_rtt, 900000);
+        close(client);
         netns_accept(listener, &pod_address);
     }
     podnet_close(podnet);

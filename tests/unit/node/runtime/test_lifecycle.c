@@ -99,10 +99,8 @@ START_TEST(a_graceful_stop_keeps_the_exit_code)
                "trap 'echo bye; exit 4' TERM; echo up; while :; do sleep 0.02; done");
     rig_start(&rig, &spec);
     rig_wait_log(&rig, 1, "up");
-    uint64_t start_ms = uv_now(&rig.loop);
-    rig_stop(&rig, 1, 50000);
+    rig_stop(&rig, 1, 10 * RIG_WAIT_MS); /* The pod must be gone before its grace period ends. */
     rig_wait_gone(&rig, 1);
-    ck_assert_uint_lt(uv_now(&rig.loop) - start_ms, 20000);
     ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].last.exit_code, 4);
     ck_assert(rig_pod(&rig, 1)->status.terminating);
     ck_assert_str_eq(rig_pod(&rig, 1)->status.reason, "Test");
