@@ -67,11 +67,17 @@ cluster_load_image() {
     for name in "${pids[@]}"; do wait "$name"; done
 }
 
+# _count_lines REGEX COMMAND...: prints how many lines of its output match, or nothing if it fails. Helpers that are polled
+# avoid jq 1.6, which takes 60 ms to start.
+_count_lines() {
+    local lines
+    lines=$("${@:2}") || return
+    grep -cE -- "$1" <<<"$lines" || true
+}
+
 # members_alive VIA: prints the number of live members.
 # cluster_await_members VIA COUNT: waits until that number is COUNT.
-members_alive() {
-    machine_exec "$1" shoal gossip status -o json | jq '[.members[] | select(.state == "alive")] | length'
-}
+members_alive() { _count_lines '"state": "alive"' machine_exec "$1" shoal gossip status -o json; }
 cluster_await_members() {
     await 20 _members_are "$1" "$2" || {
         warn "$1 does not see $2 members:"
@@ -98,7 +104,13 @@ pods_jq='
 # pods_table VIA: prints "name node ip restarts image" for each pod.
 pods_ready() { pods "$1" "[.items[] | select(ready and .spec.nodeName != \"${2:-}\")] | length"; }
 pods_table() { pods "$1" '.items | sort_by(.metadata.name)[] | [.metadata.name, .spec.nodeName, .status.podIP, restarts, image] | @tsv'; }
-pods_count() { pods "$1" '.items | length'; }
+pods_count() { _count_lines , _pod_states "$1"; }
+
+# _pod_states VIA: prints "node,deletion time,Ready" for each pod.
+_pod_states() {
+    machine_exec "$1" shoal get pods -o \
+        'jsonpath={range .items[*]}{.spec.nodeName},{.metadata.deletionTimestamp},{.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}'
+}
 
 # await_ready VIA COUNT [NOT_ON [SECONDS]]: waits until exactly COUNT pods are scheduled and all of them are Ready.
 await_ready() {
@@ -109,7 +121,15 @@ await_ready() {
     }
 }
 _ready_is() {
-    [[ $(pods "$1" "[([.items[] | select(ready and .spec.nodeName != \"$3\")] | length), ([.items[] | select(.spec.nodeName | . != null and . != \"$3\")] | length)] | @tsv") == "$2"$'\t'"$2" ]]
+    local states state
+    local -i count=0
+    states=$(_pod_states "$1") || return
+    for state in $states; do
+        [[ $state != ,* && $state != "$3",* ]] || continue
+        [[ $state == *,,True ]] || return 1
+        count+=1
+    done
+    ((count == $2))
 }
 
 # await_spread VIA COUNT: like await_ready, but also waits until the pods of one workload are spread evenly over all nodes.
