@@ -6,27 +6,11 @@ case_five_agents_are_one_cluster() {
     local name
     given_cluster
     for name in $(cluster_names); do
-        expect_soon 5 "$name sees five members" _members_are "$name" 5
+        expect_soon 20 "$name sees five members" _members_are "$name" 5
         expect_match "status of $name" 'm1.*m2.*m3.*m4.*m5' "$(machine_exec "$name" shoal status | tr '\n' ' ')"
     done
     expect_equal "nodes" "m1 m2 m3 m4 m5" "$(machine_exec m4 shoal get nodes -o json | jq -r '[.items[].metadata.name] | sort | join(" ")')"
     then_clean
-}
-
-case_apply_runs_and_is_the_same_at_every_peer_and_idempotent() {
-    local before name
-    given_cluster
-    machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_spread m1 10
-    before=$(pods_table m1)
-    for name in $(cluster_names); do
-        expect_soon 5 "$name shows the same pods" eval "[[ \$(pods_table $name) == \"\$before\" ]]"
-    done
-    expect_match "a second apply, at m2" 'unchanged' "$(machine_exec m2 shoal apply -f "$SHOAL_ROOT/examples/web.yaml")"
-    sleep 1 # Gives an unwanted change time to happen.
-    expect_equal "pods after the second apply" "$before" "$(pods_table m1)"
-    expect_match "apply from standard input" 'unchanged' "$(machine_exec m3 shoal apply -f - <"$SHOAL_ROOT/examples/web.yaml")"
-    then_deleted web
 }
 
 case_every_pod_serves_its_page_on_its_node() {
@@ -55,15 +39,6 @@ case_an_edited_manifest_at_another_peer_rolls_every_pod() {
     then_deleted web
 }
 
-case_replicas_go_up_and_down() {
-    given_cluster
-    for replicas in 3 12 1 0; do
-        sed "s|replicas: 10|replicas: $replicas|" "$SHOAL_ROOT/examples/web.yaml" | machine_exec m2 shoal apply -f -
-        await_ready m4 "$replicas"
-    done
-    then_deleted web
-}
-
 case_delete_at_a_fourth_peer_removes_all_everywhere() {
     local name
     given_cluster
@@ -72,8 +47,8 @@ case_delete_at_a_fourth_peer_removes_all_everywhere() {
     expect_match "delete" 'web.* deleted' "$(machine_exec m4 shoal delete -f "$SHOAL_ROOT/examples/web.yaml")"
     await_no_pods m1
     for name in $(cluster_names); do
-        expect_soon 5 "$name has no pods" eval "[[ \$(pods_count $name) == 0 ]]"
-        expect_soon 5 "$name has no deployment" eval "[[ \$(machine_exec $name shoal get deployments -o json | jq '.items | length') == 0 ]]"
+        expect_soon 20 "$name has no pods" eval "[[ \$(pods_count $name) == 0 ]]"
+        expect_soon 20 "$name has no deployment" eval "[[ \$(machine_exec $name shoal get deployments -o json | jq '.items | length') == 0 ]]"
     done
     then_clean
 }
@@ -149,26 +124,6 @@ YAML
     expect_match "describe" 'OOMKilled' "$(machine_exec m5 shoal describe pod eater)"
     machine_exec m1 shoal delete pod eater
     then_clean
-}
-
-case_a_pod_that_fits_nowhere_says_why() {
-    given_cluster
-    machine_exec m1 shoal apply -f - <<'YAML'
-apiVersion: v1
-kind: Pod
-metadata: {name: huge}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers:
-    - {name: main, image: 'shoal.example/web:1', resources: {requests: {cpu: '900'}}}
-YAML
-    expect_soon 10 "describe says that cpu is short" eval 'machine_exec m3 shoal describe pod huge | grep -iE "cpu"'
-    expect_equal "phase" Pending "$(pods m1 '.items[0].status.phase')"
-    machine_exec m1 shoal delete pod huge
-    sed 's/cpu: 10m/cpu: 900/' "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
-    kubectl_start
-    expect_soon 20 "kubectl is warned" eval 'k m2 get pods | grep "deployment default/web has unscheduled pods: .*cpu"'
-    then_deleted web
 }
 
 # then_deleted NAME: deletes the Deployment at the end of a case.

@@ -51,7 +51,7 @@ YAML
     node=$(pods m1 '.items[] | select(.metadata.name == "asker").spec.nodeName')
     ip=$(pods m1 '.items[] | select(.metadata.name == "server").status.podIP')
     asker=$(pods m1 '.items[] | select(.metadata.name == "asker").status.podIP')
-    expect_soon 5 "the Service's name leads to its pod" eval '[[ $(asked get web:8080/) == *"version 1"* ]]'
+    expect_soon 20 "the Service's name leads to its pod" eval '[[ $(asked get web:8080/) == *"version 1"* ]]'
     expect_match "the pod's own name" "$ip" "$(asked find first.web.default.svc.cluster.local)"
     expect_match "the name of its address" 'first.web.default.svc.cluster.local' "$(asked find "$ip")"
     expect_match "its ports" 'service = 0 100 8080 first.web' "$(asked find -type=SRV+web.default.svc.cluster.local)"

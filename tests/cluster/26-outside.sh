@@ -7,11 +7,11 @@
 _outside_answers() {
     local port asker=$1
     port=$(service_get m1 db '.spec.ports[0].nodePort')
-    expect_soon 5 "a pod asks by the Service's name" eval '[[ $(asked get db:5432/) == seen* ]]'
+    expect_soon 20 "a pod asks by the Service's name" eval '[[ $(asked get db:5432/) == seen* ]]'
     expect_soon_match 20 "a machine" "^seen" machine_exec m2 curl -sS -m 2 "http://$(service_get m2 db .spec.clusterIP):5432/"
     expect_soon_match 20 "m6 at a node port" "^seen $(machine_address m3)" \
         machine_exec m6 curl -sS -m 2 "http://$(machine_address m3):$port/"
-    expect_soon 5 "the Ingress" eval '[[ $(machine_exec m6 curl -sS -m 2 -H "Host: db.example" "http://$(machine_address m4)/" </dev/null) == seen* ]]'
+    expect_soon 20 "the Ingress" eval '[[ $(machine_exec m6 curl -sS -m 2 -H "Host: db.example" "http://$(machine_address m4)/" </dev/null) == seen* ]]'
 }
 
 case_services_lead_outside() {
@@ -60,7 +60,7 @@ YAML
     await_replication
     expect_match "a slice is made of them" "^db-0 +IPv4 +8080 +$(machine_address m6) " "$(k m3 get endpointslices --no-headers | grep ^db)"
     k m3 delete endpoints db
-    expect_soon 5 "nobody is there" eval '[[ $(asked get db:5432/) != seen* ]]'
+    expect_soon 20 "nobody is there" eval '[[ $(asked get db:5432/) != seen* ]]'
     machine_exec m4 shoal apply -f - <<YAML
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice

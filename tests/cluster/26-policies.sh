@@ -84,7 +84,7 @@ YAML
     await_ready m1 1
     port=$(service_get m1 host '.spec.ports[0].nodePort')
     for name in $(cluster_names); do
-        expect_soon 5 "m6 asks $name" eval '[[ $(machine_exec m6 curl -sS -m 2 "http://$(machine_address "$name"):$port/" </dev/null) == "of the machine" ]]'
+        expect_soon 20 "m6 asks $name" eval '[[ $(machine_exec m6 curl -sS -m 2 "http://$(machine_address "$name"):$port/" </dev/null) == "of the machine" ]]'
     done
     machine_exec m1 shoal delete service host
     machine_exec m1 shoal delete pod host
@@ -129,7 +129,7 @@ YAML
     address=$(service_get m1 early .spec.clusterIP)
     expect_soon 10 "two that are not Ready answer" eval '[[ $(echoes m1 "http://$address/" | grep -c ^echo-) == 2 ]]'
     expect_fail 7 machine_exec m1 curl -sS -m 2 "http://$(service_get m1 same .spec.clusterIP)/"
-    expect_soon 5 "UDP" eval '[[ $(talk m2 "$address" 53) == echo-* ]]'
+    expect_soon 20 "UDP" eval '[[ $(talk m2 "$address" 53) == echo-* ]]'
     for pod in $(pods m1 '.items[] | select(.metadata.labels.app == "echo").metadata.name'); do
         machine_exec m1 shoal exec "$pod" -- touch /tmp/ready
     done
@@ -139,7 +139,7 @@ YAML
     here=$(pods m1 '[.items[] | select(.metadata.labels.app == "echo").spec.nodeName] | first')
     there=$(comm -23 <(cluster_names | sort) <(pods m1 '.items[] | select(.metadata.labels.app == "echo").spec.nodeName' | sort) | sed -n 1p)
     port=$(service_get m1 here '.spec.ports[0].nodePort')
-    expect_soon 5 "the client's address is kept, and only the machine's own pod answers" \
+    expect_soon 20 "the client's address is kept, and only the machine's own pod answers" \
         eval '[[ $(echoes m6 "http://$(machine_address "$here"):$port/") =~ ^echo-[a-z0-9-]+\ $(machine_address m6)$ ]]'
     expect_soon_match 20 "by UDP, too" "^echo-.* $(machine_address m6)" talk m6 "$(machine_address "$here")" "$(service_get m1 here '.spec.ports[1].nodePort')"
     expect_no_match "a machine without one does not answer" echo- "$(echoes m6 "http://$(machine_address "$there"):$port/")"

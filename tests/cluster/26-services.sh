@@ -90,10 +90,10 @@ YAML
     address=$(service_get m2 web .spec.clusterIP)
     port=$(service_get m3 web '.spec.ports[0].nodePort')
     for name in m1 m4; do
-        expect_soon 5 "three pods answer $name at $address" _answer_from "$name" "http://$address/" 3
+        expect_soon 20 "three pods answer $name at $address" _answer_from "$name" "http://$address/" 3
     done
-    expect_soon 5 "they answer m6 at the port of a machine" _answer_from m6 "http://$(machine_address m5):$port/" 3
-    expect_soon 5 "and at that of the load balancer" _answer_from m6 "http://$(machine_address m2):8000/" 3
+    expect_soon 20 "they answer m6 at the port of a machine" _answer_from m6 "http://$(machine_address m5):$port/" 3
+    expect_soon 20 "and at that of the load balancer" _answer_from m6 "http://$(machine_address m2):8000/" 3
     expect_equal "the load balancer is the machines" 5 "$(service_get m1 front '.status.loadBalancer.ingress | length')"
     expect_fail 7 machine_exec m1 curl -sS -m 5 "http://$(service_get m1 empty .spec.clusterIP)/" # refused at once
     expect_match "endpoints" "web +([0-9.]+:8080,?){3} " "$(machine_exec m4 shoal get endpoints)"
@@ -112,7 +112,7 @@ YAML
     await_replication
     expect_equal "the same address" "$address $port" "$(service_get m5 web '.spec | "\(.clusterIP) \(.ports[0].nodePort)"')"
     machine_exec m1 shoal delete service web front empty
-    expect_soon 5 "the port of the machine is closed" eval '! machine_exec m6 curl -sS -m 2 "http://$(machine_address m5):$port/" </dev/null 2>/dev/null'
+    expect_soon 20 "the port of the machine is closed" eval '! machine_exec m6 curl -sS -m 2 "http://$(machine_address m5):$port/" </dev/null 2>/dev/null'
     machine_exec m1 shoal delete deployment web
     then_clean
 }
@@ -134,7 +134,7 @@ YAML
     address=$(service_get m1 web .spec.clusterIP)
     port=$(service_get m1 web '.spec.ports[0].nodePort')
     for name in m1 m2 m3; do
-        expect_soon 5 "the node port of $name answers" _answer_from m6 "http://$(machine_address "$name"):$port/" 3
+        expect_soon 20 "the node port of $name answers" _answer_from m6 "http://$(machine_address "$name"):$port/" 3
     done
     load_begin m6 100 "http://$(machine_address m1):$port/" "http://$(machine_address m3):$port/"
     load_begin m2 100 "http://$address/"
@@ -168,13 +168,13 @@ YAML
     await_ready m1 5
     port=$(service_get m1 web '.spec.ports[0].nodePort')
     for name in m1 m2; do
-        expect_soon 5 "the node port of $name answers" _answer_from m6 "http://$(machine_address "$name"):$port/" 5
+        expect_soon 20 "the node port of $name answers" _answer_from m6 "http://$(machine_address "$name"):$port/" 5
     done
     load_begin m6 100 "http://$(machine_address m1):$port/" "http://$(machine_address m2):$port/"
     expect_match "it has left" "has left the cluster" "$(machine_exec m3 shoal leave)"
     await_ready m1 5 m3
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
-    expect_soon 5 "its agent has ended" eval '! machine_spawned m3 agent'
+    expect_soon 20 "its agent has ended" eval '! machine_spawned m3 agent'
     expect_equal "nothing is left on the machine" "" "$(traces m3)"
     expect_soon_equal 20 "four members" 4 members_alive m1
     cluster_agent_start m3

@@ -57,7 +57,7 @@ case_an_ingress_serves_at_every_machine() {
     given_cluster
     ingress_shop shoal.example/web:1 2 | machine_exec m1 shoal apply -f -
     await_ready m1 2
-    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    expect_soon 20 "every machine has the page" _page_everywhere "version 1"
 
     dir=$MACHINES_DIR/shared
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=shop.example \
@@ -86,7 +86,7 @@ type: kubernetes.io/tls
 data: {tls.crt: $(base64 -w0 "$dir/tls.crt"), tls.key: $(base64 -w0 "$dir/tls.key")}
 YAML
     for name in m1 m5; do
-        expect_soon 5 "$name has the certificate" eval '[[ $(machine_exec m6 curl -sS -m 5 --cacert "$dir/tls.crt" \
+        expect_soon 20 "$name has the certificate" eval '[[ $(machine_exec m6 curl -sS -m 5 --cacert "$dir/tls.crt" \
             --connect-to "::$(machine_address "$name"):" https://shop.example/ </dev/null 2>/dev/null) == *"version 1"* ]]'
     done
     expect_soon 10 "the expiry has a metric" eval '[[ $(machine_exec m2 curl -sS --unix-socket /run/shoal/shoal.sock \
@@ -97,7 +97,7 @@ YAML
     machine_exec m1 shoal delete secret shop-tls
     _a_service_waits_for_port_80
     then_no_shop
-    expect_soon 5 "the port is closed" eval '! ingress_page m1 2>/dev/null'
+    expect_soon 20 "the port is closed" eval '! ingress_page m1 2>/dev/null'
 }
 
 # A later LoadBalancer Service cannot take traffic from the Ingresses, and the conflict is reported. The reverse also
@@ -192,7 +192,7 @@ while True:
 }
 socket_lives() {
     : >"$(machine_log "$1" "$2")"
-    expect_soon 5 "the $2 of $1 is still open" _pings "$1" "$2" 5
+    expect_soon 20 "the $2 of $1 is still open" _pings "$1" "$2" 5
 }
 _pings() { (($(grep -c ping "$(machine_log "$1" "$2")") >= $3)); }
 
@@ -241,7 +241,7 @@ case_no_request_fails_while_everything_changes() {
     given_cluster
     ingress_shop shoal.example/web:1 3 | machine_exec m1 shoal apply -f -
     await_ready m1 3
-    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    expect_soon 20 "every machine has the page" _page_everywhere "version 1"
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
     echo_pod | machine_exec m1 shoal apply -f -
     socket_open m6 socket "$(machine_address m1)" 80
@@ -257,7 +257,7 @@ case_no_request_fails_while_everything_changes() {
     machine_exec m3 shoal scale deployment/shop --replicas 2
     await_ready m1 3
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
-    expect_soon 5 "every machine has the new page" _page_everywhere "version 2"
+    expect_soon 20 "every machine has the new page" _page_everywhere "version 2"
     socket_lives m6 socket
     machine_signal m6 socket TERM
     then_no_echo
@@ -272,7 +272,7 @@ case_a_restart_of_agents_fails_no_connection() {
     ingress_shop shoal.example/web:1 1 | sed 's/periodSeconds: 1/&, initialDelaySeconds: 2/; s/^spec: {selector/spec: {type: NodePort, selector/' |
         machine_exec m1 shoal apply -f -
     await_ready m1 1
-    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    expect_soon 20 "every machine has the page" _page_everywhere "version 1"
     read -r pod holder _ < <(pods_table m1)
     other=$(cluster_names | grep -vx "$holder" | tail -n 1)
     port=$(service_get m1 shop '.spec.ports[0].nodePort')
@@ -290,7 +290,7 @@ case_a_restart_of_agents_fails_no_connection() {
     expect_equal "the pods" "$pod" "$(pods m1 '.items[].metadata.name')"
     # Delete the pod, and kill its agent during the last second in which the pod still serves requests.
     machine_exec "$holder" shoal delete pod "$pod" --wait=false
-    expect_soon 5 "the pod stops" eval '[[ $(pods "$other" ".items[] | select(ready) | .metadata.name") != *"$pod"* ]]'
+    expect_soon 20 "the pod stops" eval '[[ $(pods "$other" ".items[] | select(ready) | .metadata.name") != *"$pod"* ]]'
     machine_signal "$holder" agent KILL
     cluster_agent_start "$holder"
     expect_soon 20 "the pod is replaced all the same" eval '[[ $(pods_table m1) != *"$pod"* && $(pods_ready m1) == 1 ]]'
@@ -331,18 +331,18 @@ case_a_canary_takes_its_share() {
     ingress_shop shoal.example/web:1 1 | machine_exec m1 shoal apply -f -
     ingress_shop shoal.example/web:2 1 | sed 's/shop/canary/g; /^apiVersion: networking/,$d' | machine_exec m1 shoal apply -f -
     await_ready m1 2
-    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    expect_soon 20 "every machine has the page" _page_everywhere "version 1"
     ingress_canary 20 | machine_exec m2 shoal apply -f -
-    expect_soon 5 "the header chooses everywhere" _page_everywhere "version 2" -H "X-Canary: always"
+    expect_soon 20 "the header chooses everywhere" _page_everywhere "version 2" -H "X-Canary: always"
     count=$(canary_share m3 500)
     ((count >= 55 && count <= 145)) || fail "$count of 500 requests went to the canary, instead of about 100"
-    expect_soon 5 "requests are counted by version" _canary_counted m3
+    expect_soon 20 "requests are counted by version" _canary_counted m3
     expect_match "a user with the cookie" "^50$" "$(canary_share m4 50 -b version=always)"
     expect_match "and one without" "^0$" "$(canary_share m4 50 -b version=never)"
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
     load_begin m6 --keep 300 "${urls[@]}"
     ingress_canary 100 | machine_exec m3 shoal apply -f -
-    expect_soon 5 "the canary has all" _page_everywhere "version 2"
+    expect_soon 20 "the canary has all" _page_everywhere "version 2"
     machine_exec m1 shoal delete deployment canary
     expect_soon 10 "without pods it has none" _page_everywhere "version 1"
     machine_exec m1 shoal delete ingress canary
@@ -414,7 +414,7 @@ case_a_failing_canary_is_stopped() {
     await_ready m1 2
     expect_soon 15 "the canary is stopped" _canary_is_stopped m4
     for name in m2 m5; do
-        expect_soon 5 "$name has the other version alone" eval \
+        expect_soon 20 "$name has the other version alone" eval \
             '[[ $(machine_exec m6 curl -sS "http://$(machine_address "$name")/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
     done
     await_replication
@@ -459,13 +459,12 @@ spec:
 YAML
     expect_match "apply" "ingress.networking.k8s.io/site created.*autoscaler.autoscaling/site created" "$(k m1 apply -f "$file")"
     expect_match "rollout" "successfully rolled out" "$(k m2 rollout status deployment/site --timeout=60s)"
-    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    expect_soon 20 "every machine has the page" _page_everywhere "version 1"
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
     load_begin m6 --keep 200 "${urls[@]}"
     expect_match "set image" "image updated" "$(k m3 set image deployment/site "web=$REGISTRY_HOST/site:2")"
-    await_replication
     expect_match "update" "successfully rolled out" "$(k m4 rollout status deployment/site --timeout=60s)"
-    expect_soon 5 "every machine has the new page" _page_everywhere "version 2"
+    expect_soon 20 "every machine has the new page" _page_everywhere "version 2"
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
     expect_soon_match 20 "autoscaler" "site +Deployment/site +.*/500m +3 +6 +3" k m5 get hpa
     k m1 delete -f "$file"

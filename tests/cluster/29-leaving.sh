@@ -27,6 +27,12 @@ _pod_cidr_is_refused() {
         "$(machine_exec m6 timeout 5 shoal agent --pod-cidr "$1" 2>&1 </dev/null)"
 }
 
+# A node finds its paths some time after it learns of a peer. This checks only from that node, so it starts nothing on m6.
+_reaches_pods_of_m6() {
+    [[ $(machine_exec "$1" curl -sS --unix-socket /run/shoal/shoal.sock "http://shoal/shoal/v1/nodes/$1/net" |
+        grep -o '{[^{]*"to":"m6"[^}]*}' | grep -v '"error"') == *'"what":"pods"'* ]]
+}
+
 case_a_machine_that_leaves_is_as_it_was() {
     local before name
     given_disposable_cluster
@@ -39,13 +45,14 @@ case_a_machine_that_leaves_is_as_it_was() {
     _pod_cidr_is_refused 10.100.0.0/24 "is in the Service range"
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
     cluster_await_members m1 6
+    for name in $(cluster_names) m6; do cluster_await_members "$name" 6; done
+    for name in $(cluster_names); do expect_soon 20 "$name has a path to the pods of m6" _reaches_pods_of_m6 "$name"; done
+    # Run the check within five seconds, before a node without pods would start its DNS server anyway.
+    expect_match "net check after a first join" "^[0-9]+ of [0-9]+ connections work" "$(machine_exec m1 shoal net check)"
     machine_exec m6 ip route add 10.100.0.0/16 via 10.77.0.1
     expect_soon 5 "status names a route in the way" eval '[[ $(machine_exec m1 shoal status) == *m6*"route 10.100.0.0/16 via"* ]]'
     machine_exec m6 ip route delete 10.100.0.0/16
     expect_soon 5 "until it is gone" eval '[[ $(machine_exec m1 shoal status) != *overlaps* ]]'
-    for name in $(cluster_names) m6; do cluster_await_members "$name" 6; done
-    # Run the check within five seconds, before a node without pods would start its DNS server anyway.
-    expect_match "net check after a first join" "^[0-9]+ of [0-9]+ connections work" "$(machine_exec m1 shoal net check)"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod

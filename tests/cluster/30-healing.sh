@@ -15,7 +15,7 @@ case_a_dead_machine_is_replaced_and_comes_back() {
     victim=$(busiest)
     others=$(pods_not_on m1 "$victim")
     machine_power_off "$victim"
-    await_ready m1 10 "$victim" 15
+    await_ready m1 10 "$victim"
     say "healed in $(elapsed "$MACHINE_OFF_US") s"
     expect_equal "the other machines' pods" "$others" "$(pods_table m1 | grep -F "$others")"
     machine_power_on "$victim"
@@ -64,7 +64,7 @@ case_both_sides_of_a_cut_cable_serve_and_merge() {
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_spread m1 10
     machine_link_down m4
-    await_ready m1 10 m4 15
+    await_ready m1 10 m4
     # The isolated node keeps running its pods.
     expect_match "pods of m4 seen by itself" '^[1-9]' "$(pods m4 '[.items[] | select(ready and .spec.nodeName == "m4")] | length')"
     machine_link_up m4

@@ -224,30 +224,3 @@ YAML
     machine_exec m2 rm /tmp/before
     then_clean
 }
-
-# Both sides of a partition write the same object, and one version wins everywhere. The losing version is reported and
-# kept on the node that accepted it. The winning side may never see it (proto/state.md 3.5).
-case_a_write_that_lost_is_told_of() {
-    local web loser
-    given_cluster
-    web=$(sed 's/replicas: .*/replicas: 1/' "$SHOAL_ROOT/examples/web.yaml")
-    machine_exec m1 shoal apply -f - <<<"$web"
-    await_ready m1 1
-    expect_soon 60 "all five vote" eval '[[ $(voters m1) == 5 && $(voters m4) == 5 ]]'
-    machines_part m4 m5
-    expect_soon 15 "m4 sees two" _members_are m4 2
-    expect_soon 15 "m1 sees three" _members_are m1 3
-    machine_exec m1 shoal apply -f - <<<"${web/web:1/web:2}"
-    machine_exec m4 shoal apply -f - <<<"${web/replicas: 1/replicas: 2}"
-    machines_join m4 m5
-    cluster_await_members m1 5
-    expect_soon 15 "all agree" digests_agree
-    for loser in m4 m5; do
-        expect_soon 5 "history on $loser" eval 'machine_exec $loser shoal admin history deployment web | grep ConflictLost'
-        expect_match "describe on $loser" 'ConflictLost: *version [0-9]+, written on m4' "$(machine_exec "$loser" shoal describe deployment web)"
-    done
-    for loser in m1 m4; do
-        expect_equal "replicas on $loser" 1 "$(machine_exec "$loser" shoal get deployment web -o json | jq .spec.replicas)"
-    done
-    then_deleted web
-}

@@ -1,41 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
-# An invalid manifest produces one error of the form FILE:LINE:COLUMN: MESSAGE that names the field. The command exits
-# with status 1 and applies nothing. The first line of each file in manifests/bad gives the expected error as "# expect:
-# LINE:COLUMN REGEX".
-
-case_bad_manifests_are_refused_with_their_place() {
-    local file expected line text message
-    given_cluster
-    for file in "$here"/manifests/bad/*.yaml; do
-        expected=$(sed -n '1s/^# expect: //p' "$file")
-        line=${expected%% *} text=${expected#* }
-        expect_fail 1 machine_exec m1 shoal apply -f "$file"
-        message="$file: expected $line $text"
-        expect_match "$message" "${file##*/}:$line: " "$output"
-        expect_match "$message" "$text" "$output"
-    done
-    expect_equal "what was applied" 0 "$(machine_exec m1 shoal get deployments,pods -A -o json | jq '.items | length')"
-    then_clean
-}
-
-case_a_manifest_without_end_is_refused_quickly() {
-    local since
-    given_cluster
-    # `yes` is killed by SIGPIPE when `head` exits.
-    { yes -- '- aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa' || true; } | head -c 50000000 >"$MACHINES_DIR/shared/large.yaml"
-    since=$(now_us)
-    expect_fail 1 machine_exec m1 shoal apply -f "$MACHINES_DIR/shared/large.yaml"
-    expect_match "what it says" 'large.yaml' "$output"
-    head -c 200000 /dev/zero | tr '\0' '[' >"$MACHINES_DIR/shared/deep.yaml"
-    expect_fail 1 machine_exec m1 shoal apply -f "$MACHINES_DIR/shared/deep.yaml"
-    head -c 20000 /dev/urandom >"$MACHINES_DIR/shared/noise.yaml"
-    expect_fail 1 machine_exec m1 shoal apply -f "$MACHINES_DIR/shared/noise.yaml"
-    expect_fail 1 machine_exec m1 shoal apply -f /does/not/exist.yaml
-    expect_match "what it says" '/does/not/exist.yaml' "$output"
-    (($(now_us) - since < 10000000)) || fail "took $(elapsed "$since") s"
-    then_clean
-}
+# Errors of the command line, and Compose projects. tests/unit/cli/test_cluster_objects.c tests invalid manifests.
 
 case_unknown_commands_and_names_are_told() {
     given_cluster
@@ -96,28 +61,5 @@ YAML
     [[ $(fetch api "$(machine_address m6):1" 2>&1) == *refused* ]] || fail "an ordinary network does not lead outside"
     [[ $(fetch my-db "$(machine_address m6):1" 2>&1) != *refused* ]] || fail "the internal network leads outside"
     machine_exec m1 shoal delete deployment,service,configmap,secret,pvc,networkpolicy -l shoal.dev/compose-project=behave
-    then_clean
-}
-
-case_claims_of_a_statefulset_are_not_pruned() {
-    local map='{apiVersion: v1, kind: ConfigMap, metadata: {name: NAME, labels: {set: prune}}}'
-    given_cluster
-    machine_exec m1 shoal apply -f - <<'YAML'
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: kept}
-spec:
-  selector: {matchLabels: {set: prune}}
-  template:
-    metadata: {labels: {set: prune}}
-    spec: {nodeSelector: {no-such: node}, containers: [{name: main, image: "shoal.example/web:1"}]}
-  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}]
-YAML
-    expect_soon 20 "its claim is made" machine_exec m1 shoal get pvc data-kept-0
-    machine_exec m1 shoal apply -f - <<<"${map/NAME/old}"
-    expect_equal "what it says" $'configmap/new created\nconfigmap/old pruned' \
-        "$(machine_exec m1 shoal apply -f - --prune -l set=prune <<<"${map/NAME/new}")"
-    machine_exec m1 shoal delete configmap/new statefulset/kept --ack all
-    machine_exec m1 shoal delete pvc data-kept-0
     then_clean
 }

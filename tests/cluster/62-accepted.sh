@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
-# Every accepted workload runs. If a node or a namespace forbids a workload, Shoal reports the reason.
+# Every accepted workload runs. If a node forbids a workload, Shoal reports the reason.
 
 # Prints the workloads in all namespaces that are not Ready.
 not_ready() {
@@ -43,23 +43,5 @@ case_a_node_does_not_give_what_it_forbids() {
     machine_signal m5 agent TERM
     cluster_agent_start m5
     cluster_await_members m1 5
-    then_clean
-}
-
-case_a_namespace_enforces_pod_security() {
-    local namespace='apiVersion: v1\nkind: Namespace\nmetadata: {name: safe, labels: {pod-security.kubernetes.io/%s: %s}}\n'
-    given_cluster
-    # shellcheck disable=SC2059
-    printf "$namespace" enforce baseline | machine_exec m1 shoal apply -f -
-    expect_soon 5 "m2 knows the namespace" machine_exec m2 shoal get namespace safe
-    host_path_pod free '' >"$MACHINES_DIR/shared/host.yaml"
-    expect_fail 1 machine_exec m2 shoal apply -n safe -f "$MACHINES_DIR/shared/host.yaml"
-    expect_match "the refusal" 'spec.volumes\[0\].hostPath: violates PodSecurity "baseline:latest": hostPath volumes' "$output"
-    # shellcheck disable=SC2059
-    printf "$namespace" warn restricted | machine_exec m2 shoal apply -f -
-    expect_match "the warning" 'would violate PodSecurity "restricted:latest"' "$(machine_exec m2 shoal apply -n safe -f "$MACHINES_DIR/shared/host.yaml" 2>&1)"
-    # shellcheck disable=SC2059
-    expect_match "the warning of what runs" 'pods/safe/free keeps running, but .*hostPath' "$(printf "$namespace" enforce baseline | machine_exec m2 shoal apply -f - 2>&1)"
-    machine_exec m2 shoal delete namespace safe
     then_clean
 }

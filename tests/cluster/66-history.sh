@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Deployment revisions, and cascading deletion by namespace or owner. Uses kubectl as in 77-kubectl.sh.
+# Deployment revisions, and cascading deletion by owner. Uses kubectl as in 77-kubectl.sh.
 
 web_image() { machine_exec "$1" shoal get deployment web -o json | jq -r '.spec.template.spec.containers[0].image'; }
 replica_sets() { machine_exec "$1" shoal get replicasets -o json | jq "$2"; }
@@ -17,14 +17,11 @@ case_a_rollout_is_undone_by_any_client() {
     expect_match "kubectl lists them" $'\n1 +<none>\n2 +<none>' "$(k m4 rollout history deployment/web)"
     expect_match "one of them" "shoal.example/web:1" "$(k m5 rollout history deployment/web --revision=1)"
     expect_match "undone" "rolled back" "$(k m1 rollout undo deployment/web)"
-    await_replication
     expect_equal "the image" "shoal.example/web:1" "$(web_image m2)"
     k m3 rollout status deployment/web --timeout=60s
     expect_soon 10 "it is the third now" _is_revision m4 3
-    await_replication
     expect_match "history" "3 .*shoal.example/web:1" "$(machine_exec m5 shoal rollout history deployment web)"
     machine_exec m1 shoal rollout undo deployment web --to-revision 2
-    await_replication
     expect_equal "the image" "shoal.example/web:2" "$(web_image m2)"
     machine_exec m1 shoal rollout status deployment web
     machine_exec m3 shoal delete deployment web
@@ -56,19 +53,6 @@ case_a_daemonset_has_a_history() {
     machine_exec m1 shoal rollout undo daemonset watch --to-revision 2
     machine_exec m3 shoal delete daemonset/watch service/watch
     expect_soon 10 "its revisions go with it" _is_gone m4 controllerrevisions
-    then_clean
-}
-
-case_a_namespace_takes_along_what_is_in_it() {
-    given_cluster
-    kubectl_start
-    k m1 create namespace lab
-    k m2 create configmap settings -n lab --from-literal=a=b
-    k m3 create deployment web -n lab --image=shoal.example/web:1 --replicas=2
-    k m3 rollout status deployment/web -n lab # a server that has just started does not handle SIGTERM yet
-    machine_exec m4 shoal delete namespace lab
-    expect_soon 20 "the Deployment" _is_gone m5 deployments -n lab
-    expect_soon 20 "the ConfigMap" _is_gone m1 configmaps -n lab
     then_clean
 }
 

@@ -17,7 +17,6 @@ case_a_cronjob_runs_when_asked() {
     await_replication
     expect_match "its log" "epoch 3: loss 0.3" "$(final_log m4 job/now)"
     machine_exec m1 shoal set image cronjob/thing main=shoal.example/busybox:2
-    await_replication
     expect_equal "its image" "shoal.example/busybox:2" \
         "$(k m2 get cronjob thing -o 'jsonpath={.spec.jobTemplate.spec.template.spec.containers[0].image}')"
     expect_match "its jobs" "again.*now" "$(machine_exec m2 shoal get jobs -o name | tr '\n' ' ')"

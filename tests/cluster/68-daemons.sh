@@ -44,7 +44,6 @@ case_each_machine_runs_one_pod_of_a_daemonset() {
     expect_soon 20 "it gets its pod back" _daemons_are m1 web:1 "m1 m2 m3 m4 m5"
 
     apply_daemon m3 web:2
-    await_replication
     expect_match "rollout" "successfully rolled out" "$(k m4 rollout status daemonset/watch --timeout=40s)"
     expect_equal "all are new" "m1 m2 m3 m4 m5" "$(_daemons m4 web:2)"
     await_replication

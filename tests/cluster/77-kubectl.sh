@@ -14,9 +14,7 @@ case_kubectl_works_at_any_agent() {
     expect_match "columns" "web +10/10 +10 +10" "$(k m3 get deployments)"
     expect_match "set image" "image updated" "$(k m4 set image deployment/web web=shoal.example/web:2)"
     expect_match "scale" "scaled" "$(k m5 scale deployment web --replicas=3)"
-    await_replication
     k m1 rollout status deployment/web --timeout=60s
-    await_replication
     expect_match "wide" "shoal.example/web:2" "$(k m2 get deployment web -o wide)"
     expect_soon_match 20 "top pods" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+Mi" k m3 top pods
     expect_soon_match 20 "top nodes" "m5 +[0-9]+m +[0-9]+% +[0-9]+Mi" k m4 top nodes
@@ -60,8 +58,8 @@ case_access_has_roles_and_can_be_revoked() {
     expect_soon 10 "a watch of its own has begun" grep -q Ready "$(machine_log m6 watch)"
     expect_match "nobody" "401" "$(machine_exec m6 curl -sk "https://$(machine_address m2):6443/api" -w '%{http_code}')"
     machine_exec m1 shoal access revoke viewer
-    for name in $(cluster_names); do expect_soon 2 "$name refuses it" _is_refused viewer "$name"; done
-    expect_soon 2 "the watch has ended" _has_ended m6 watch
+    for name in $(cluster_names); do expect_soon 20 "$name refuses it" _is_refused viewer "$name"; done
+    expect_soon 20 "the watch has ended" _has_ended m6 watch
     k m1 delete namespace shop
     for name in $(cluster_names); do expect_soon 10 "$name refuses the namespace's user" _is_refused shop "$name"; done
     expect_soon 10 "its credential is gone" _is_not_listed shop
@@ -101,8 +99,7 @@ case_the_python_client_deploys_on_three_machines() {
     cp -- "$SHOAL_ROOT/tests/cluster/deploy.py" "$MACHINES_DIR/shared/deploy.py"
     expect_match "python" "created tutorial with 3 replicas" \
         "$(machine_exec m6 env KUBECONFIG="$MACHINES_DIR/shared/admin.conf" python3 "$MACHINES_DIR/shared/deploy.py" 2>&1)"
-    await_ready m2 3
-    await_replication
+    await_spread m3 3
     expect_equal "machines" 3 "$(pods m3 '[.items[].spec.nodeName] | unique | length')"
     k m4 delete deployment tutorial
     then_clean

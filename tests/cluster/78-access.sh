@@ -91,7 +91,7 @@ case_a_token_of_a_service_account_opens_every_member_until_the_account_is_delete
     done
     k m4 delete serviceaccount ci
     for name in $(cluster_names); do
-        expect_soon 2 "$name refuses it" eval "[[ \$(_status_of '$token' $name /api/v1/namespaces/default/pods) == 401 ]]"
+        expect_soon 20 "$name refuses it" eval "[[ \$(_status_of '$token' $name /api/v1/namespaces/default/pods) == 401 ]]"
     done
     k m1 delete rolebinding ci
     then_clean

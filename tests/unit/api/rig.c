@@ -600,21 +600,32 @@ static json_t *usage_gpus(void *context, const char *pod_id, const char *contain
 struct rig_options {
     bool safe_mode, joining;
     size_t tombstones_max;
+    uint8_t index; /* Of the node in its cluster. */
+    bool has_hostname_label;
 };
 
 static struct core *new_core(const struct rig *rig, struct rig_options options)
 {
+    struct wire_label hostname = {.name = bytes_of_string("kubernetes.io/hostname"),
+                                  .value = bytes_of_string(rig->name)};
     const struct core_config config = {
-        .self = {.node = RIG_NODE,
-                 .generation = 1,
-                 .name = {(const uint8_t *)"n1", 2},
-                 .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 1}, .port = 7600},
-                 .api_port = 6443,
-                 .capacity = {.cpu_milli = 8000,
-                              .memory_bytes = (uint64_t)8 << 30,
-                              .ephemeral_bytes = (uint64_t)8 << 30,
-                              .pods = 100}},
-        .seed = 7,
+        .self =
+            {.node = RIG_NODE + options.index,
+             .generation = 1,
+             .name = hostname.value,
+             .labels = &hostname,
+             .labels_count = options.has_hostname_label,
+             .address =
+                 {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = (uint8_t)(1 + options.index)},
+                  .port = 7600},
+             .api_port = 6443,
+             .capacity = {.cpu_milli = 8000,
+                          .memory_bytes = (uint64_t)8 << 30,
+                          .ephemeral_bytes = (uint64_t)8 << 30,
+                          .pods = 100}},
+        .seeds = {{.ip = {[10] = 0xff, 0xff, 10, 0, 0, 1}, .port = 7600}},
+        .seeds_count = options.index > 0,
+        .seed = 7u + options.index,
         .acme = &acme,
         .safe_mode = options.safe_mode,
         .joining = options.joining,
@@ -707,7 +718,9 @@ static void init(struct rig *rig, struct rig_options options)
 {
     *rig = (struct rig){.now = {.boot_ms = RIG_BOOT_0, .wall_ms = RIG_WALL_0},
                         .log_stop_at = RIG_LINES,
+                        .secrets_made_count = (uint16_t)(options.index << 12),
                         .data_key = 1};
+    (void)snprintf(rig->name, sizeof(rig->name), "n%d", options.index + 1);
     effects_init(&rig->effects);
     rig->core = new_core(rig, options);
     give_key(rig);
@@ -721,7 +734,7 @@ static void init(struct rig *rig, struct rig_options options)
         .iteration = host_turn,
         .is_iteration_busy = host_is_busy,
         .wake = host_wake,
-        .node_name = "n1",
+        .node_name = rig->name,
         .commit = "0123abcd-dirty",
         .version = "1.2\"3\\", /* Contains characters that a metric label must escape. */
         .cluster_id = "0123456789abcdef0123456789abcdef",
@@ -761,6 +774,12 @@ void rig_init_in_safe_mode(struct rig *rig)
 void rig_init_joining(struct rig *rig)
 {
     init(rig, (struct rig_options){.joining = true});
+}
+
+void rig_init_member(struct rig *rig, uint8_t index)
+{
+    init(rig,
+         (struct rig_options){.joining = index > 0, .index = index, .has_hostname_label = true});
 }
 
 void rig_init_with_tombstones(struct rig *rig, size_t tombstones_max)
