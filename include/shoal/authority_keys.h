@@ -1,9 +1,8 @@
 /* The authority keys, from which the CA and the token signing key derive, and their rotation with
  * an overlap (proto/keys.md 9). These requests carry it out, with a `ring_key` of that purpose:
  *
- * CORE_KEY_INSTALL  Adds a key in the phase "installed", which is trusted but signs nothing. Fails
- *                   with ERROR_UNSUPPORTED while a member runs an older version. With `force`, the
- *                   key replaces all others at once instead.
+ * CORE_KEY_INSTALL  Adds a key in the phase "installed", which is trusted but signs nothing. With
+ *                   `force`, the key replaces all others at once instead.
  * CORE_KEY_USE      Lets the key with that fingerprint sign tokens.
  * CORE_KEY_REMOVE   Retires all keys but the one that signs tokens. Fails with ERROR_CONFLICT if a
  *                   rotation has been interrupted.

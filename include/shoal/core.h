@@ -47,6 +47,9 @@ struct core_config {
      * capacity, software and public_key. Copied. The core sets incarnation, status and
      * signature. A schema of 0 selects CORE_SCHEMA, which is also its maximum. */
     struct wire_member self;
+    /* Lets tests replace this build's table (shoal/features.h). Must outlive the core; may be NULL.
+     */
+    const struct core_feature *features;
     struct signer signer; /* If all zero, member records are neither signed nor verified. */
     uint64_t seed;        /* Seeds every random choice. */
     enum core_profile profile;
@@ -446,8 +449,6 @@ bool core_all_support(const struct core *core, uint16_t schema);
 /* Returns the schema version that the stored objects need, or 0 if every agent can read them. Older
  * agents are kept out (proto/state.md 3.13). O(1). */
 uint16_t core_required_schema(const struct core *core);
-/* Likewise for one object. It is 0 for a setting that predates its feature. */
-uint16_t core_object_schema(const struct core *core, const char *key);
 
 /* The key of a ban is this prefix followed by the node ID in 16 hex digits. */
 #define CORE_BAN_PREFIX "bans.shoal.dev//"

@@ -25,6 +25,7 @@
 #include "cluster/labels.h"
 #include "cluster/seeds.h"
 #include "containers.h"
+#include "disk/disk.h"
 #include "dispatch.h"
 #include "health.h"
 #include "host_info.h"
@@ -152,6 +153,7 @@ static int open_net(struct agent *agent, const struct address *listen, struct er
         .on_tunnel = listeners_on_tunnel,
         .on_duplicate_identity = on_duplicate_identity,
         .on_unknown_key = on_unknown_key,
+        .on_incompatible_peer = health_note_incompatible_peer,
         .admits = admits,
         .find_key = find_key,
     };
@@ -270,8 +272,17 @@ static int open_workloads(struct agent *agent, struct error *error)
     return 0;
 }
 
+int agent_check_data_dir(const char *data_dir, struct error *error)
+{
+    return disk_check_format(data_dir, error);
+}
+
 static int open_all(struct agent *agent, struct error *error)
 {
+    /* This comes first, so that whatever belongs to an incompatible version stays as it is. */
+    if (agent_check_data_dir(agent->options->data_dir, error) < 0 ||
+        runtime_check_shim(agent->options->run_dir, error) < 0)
+        return -1;
     /* Check the options and the host before creating or joining a cluster. */
     struct address listen;
     if (subnet_check_given(agent, error) < 0 || parse_listen(agent, &listen, error) < 0 ||

@@ -15,7 +15,6 @@
 #include "model/validation/canonical.h"
 #include "network/pod_network.h"
 #include "pods/csi_volumes.h"
-#include "shoal/features.h"
 #include "state/problems.h"
 #include "state/step.h"
 #include "state/submit.h"
@@ -133,8 +132,7 @@ static void reconcile_node(struct agent *agent)
                               : NULL;
     json_auto_t *entries = list_entries(agent, stored);
     const json_t *listed = field_at(stored, "spec.drivers");
-    if (json_array_size(entries) + json_array_size(listed) > 0 && !json_equal(entries, listed) &&
-        core_all_support(agent->core, CORE_FEATURE_CSI))
+    if (json_array_size(entries) + json_array_size(listed) > 0 && !json_equal(entries, listed))
         write_node(agent, text, stored, entries);
 }
 

@@ -59,8 +59,6 @@ static void on_device_scan_ended(void *context)
 {
     struct device_scan *scan = context;
     scan->agent->devices->scan_boot_ms = 0;
-    if (scan->agent->runtime != NULL && !runtime_can_run_hooks(scan->agent->runtime))
-        device_table_avoid_hooks(&scan->found);
     update_inventory(scan->agent, &scan->found);
     mem_free(scan);
 }

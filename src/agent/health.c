@@ -3,7 +3,6 @@
 #include "agent_internal.h"
 #include "api/api.h"
 #include "api/host/metrics.h"
-#include "app_armor_check.h"
 #include "base/memory.h"
 #include "cluster/peer_file.h"
 #include "disk/disk.h"
@@ -23,15 +22,18 @@
 #define FILES_COUNT_MS 30000
 /* How long a stall of an earlier agent is reported: long enough for an alert to be noticed. */
 #define STALL_REPORTED_S 3600
-/* How often the workloads are searched for AppArmor annotations, while some are reported. */
-#define APP_ARMOR_CHECK_MS 10000
+/* How long a peer of an incompatible version is reported after its last connection. */
+#define INCOMPATIBLE_REPORTED_MS 300000
 
 struct health {
     uv_timer_t timer;
     struct limit_usage open_files; /* The most recent count of open files. */
     boot_ms_t files_due_boot_ms;
-    boot_ms_t app_armor_due_boot_ms;
-    bool had_outdated_shim;
+    struct incompatible_peer {
+        struct address address;
+        bool is_older;
+        boot_ms_t until_boot_ms;
+    } incompatible; /* The most recent one. */
 };
 
 static struct limit_usage disk_space(const char *path)
@@ -96,19 +98,25 @@ static void check_stalls(struct agent *agent)
                       : NULL);
 }
 
-/* Only workloads from before the upgrade matter, so a search that finds none is not repeated,
- * unless the agent has found an old shim since. */
-static void check_app_armor(struct agent *agent)
+void health_note_incompatible_peer(void *context, const struct address *from, bool is_older)
 {
-    struct health *health = agent->health;
-    const boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->runtime == NULL || !core_has_synchronized(agent->core) ||
-        (now_boot_ms < health->app_armor_due_boot_ms &&
-         health->had_outdated_shim == runtime_has_outdated_shim(agent->runtime)))
-        return;
-    health->had_outdated_shim = runtime_has_outdated_shim(agent->runtime);
-    health->app_armor_due_boot_ms =
-        app_armor_check(agent) ? now_boot_ms + APP_ARMOR_CHECK_MS : BOOT_MS_NEVER;
+    struct agent *agent = context;
+    agent->health->incompatible =
+        (struct incompatible_peer){*from, is_older, agent_now().boot_ms + INCOMPATIBLE_REPORTED_MS};
+}
+
+static void check_incompatible_peer(struct agent *agent)
+{
+    const struct incompatible_peer *peer = &agent->health->incompatible;
+    char ip[ADDRESS_TEXT_BYTES_MAX];
+    buf_auto_t message = BUF_INIT;
+    if (agent_now().boot_ms < peer->until_boot_ms)
+        buf_printf(&message,
+                   "refused the node at %s, which runs %s, incompatible version of Shoal; install "
+                   "this node's version (" SHOAL_VERSION ") there",
+                   address_format_ip(peer->address.ip, ip),
+                   peer->is_older ? "an older" : "a newer");
+    agent_problem(agent, "IncompatiblePeer", PROBLEM_WARNING, buf_text(&message));
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -131,7 +139,7 @@ static void on_timer(uv_timer_t *timer)
                       : NULL);
     audit_log_check(agent);
     check_stalls(agent);
-    check_app_armor(agent);
+    check_incompatible_peer(agent);
     check_limits(agent);
     peer_file_update(agent);
 }

@@ -3,6 +3,7 @@
 #ifndef SHOAL_AGENT_HEALTH_H
 #define SHOAL_AGENT_HEALTH_H
 
+#include "base/address.h"
 #include "base/limit.h"
 
 struct agent;
@@ -13,5 +14,7 @@ void health_free(struct agent *agent);
 void health_open(struct agent *agent);
 /* Measures every limit. Implements `struct api_host_metrics`; `context` is the agent. */
 void health_measure_limits(void *context, struct limits *ret_limits);
+/* Implements `on_incompatible_peer` of `struct net_callbacks`; `context` is the agent. */
+void health_note_incompatible_peer(void *context, const struct address *from, bool is_older);
 
 #endif

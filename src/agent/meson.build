@@ -3,7 +3,6 @@ agent_lib = static_library('agent',
   combine ? units : files(
     'agent.c',
     'api_host.c',
-    'app_armor_check.c',
     'containers.c',
     'csi_node.c',
     'device_scan.c',

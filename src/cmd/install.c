@@ -75,11 +75,23 @@ static int write_settings(const struct cli_arguments *arguments, const struct bu
     return installation_write(FLAGS, flags->data, flags->size_bytes, 0644, error);
 }
 
+/* An agent that works must not be replaced by one that would refuse its data. */
+static int check_data_dir(const struct cli_arguments *arguments, struct error *error)
+{
+    const char *given = cli_value(arguments, "data-dir");
+    struct installation saved;
+    if (given != NULL)
+        return agent_check_data_dir(given, error);
+    return installation_read(&saved, &ERROR_INIT) < 0 ? 0
+                                                      : agent_check_data_dir(saved.data_dir, error);
+}
+
 /* The binary comes last, so that rejected options or a missing token replace nothing. */
 static int install_files(const struct cli_arguments *arguments, struct error *error)
 {
     buf_auto_t flags = BUF_INIT;
-    bool failed = format_flags(arguments, &flags, error) < 0 ||
+    bool failed = check_data_dir(arguments, error) < 0 ||
+                  format_flags(arguments, &flags, error) < 0 ||
                   write_settings(arguments, &flags, error) < 0 ||
                   installation_copy("/proc/self/exe", BINARY, 0755, error) < 0;
     return failed ? -1 : 0;

@@ -85,8 +85,9 @@ static void feed_handshake(int number, struct bytes in)
         verdict = seal_handshake_feed(&end, (struct bytes){in.data, piece_bytes}, &used_bytes, out,
                                       &out_bytes);
         ASSERT(used_bytes <= piece_bytes && (used_bytes > 0 || verdict != SEAL_MORE));
-        /* Only the valid hello in the seed corpus gets a response. */
-        ASSERT(out_bytes == 0 || (number == 1 && end.state == SEAL_HANDSHAKE_WAIT_PROOF));
+        /* Only the valid hellos in the seed corpus get a response. */
+        ASSERT(out_bytes == 0 || (number == 1 && end.state == SEAL_HANDSHAKE_WAIT_PROOF) ||
+               (out_bytes == 1 && verdict == SEAL_BAD_VERSION && end.peer.version != 0));
         in = (struct bytes){in.data + used_bytes, in.size_bytes - used_bytes};
     }
     ASSERT(verdict != SEAL_OK);

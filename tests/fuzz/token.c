@@ -12,15 +12,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
 static struct token_keys *keys, *other;
 
-static void make_and_open(json_t *name, bool is_symmetric)
+static void make_and_open(json_t *name)
 {
     buf_auto_t token = BUF_INIT;
     json_auto_t *claims = json_pack("{s:O}", "sub", name);
     bool is_old = true;
-    if (is_symmetric)
-        token_sign_symmetric(keys, claims, &token);
-    else
-        token_sign(keys, claims, json_string_value(name), &token);
+    token_sign(keys, claims, json_string_value(name), &token);
     json_auto_t *payload = token_open(keys, buf_text(&token), &is_old);
     ASSERT(json_equal(payload, claims) && !is_old);
     ASSERT(token_open(other, buf_text(&token), &is_old) == NULL);
@@ -36,8 +33,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     char *text = mem_strndup((const char *)data, size_bytes);
     ASSERT(token_open(other, text, &is_old) == NULL);
     json_auto_t *name = json_string(text); /* NULL if not UTF-8, which real names are. */
-    for (int i = 0; i < 2 && name != NULL && strlen(text) <= 253; i++)
-        make_and_open(name, i == 0);
+    if (name != NULL && strlen(text) <= 253)
+        make_and_open(name);
     mem_free(text);
     return 0;
 }

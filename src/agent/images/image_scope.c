@@ -183,8 +183,7 @@ bool image_scope_is_usable(const char *data_dir, const struct image_known *image
     if (!image->is_pulled || reference->name[0] == '\0' || reference->digest[0] == '\0')
         return true;
     const struct scope_list origins = list_of(data_dir, ORIGINS_DIRECTORY, image->id);
-    const int found = find_entry(&origins, bytes_of_string(reference->name));
-    return found == 1 || (found < 0 && !image->is_namespaced); /* 0.2.0 recorded no origins. */
+    return find_entry(&origins, bytes_of_string(reference->name)) == 1;
 }
 
 int image_scope_prepare(const char *data_dir, struct image_store *store, const char *id,

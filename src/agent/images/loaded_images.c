@@ -66,7 +66,6 @@ bool loaded_parse(const struct core_object *object, struct loaded_image *ret_ima
             .size_bytes = (uint64_t)json_integer_value(json_object_get(root, "sizeBytes")),
             .created_wall_ms = object->created_wall_ms,
             .has_owner = field_at(root, "metadata.ownerReferences") != NULL,
-            .is_local_only = field_true(root, "localOnly"),
             .is_tag = string_has_prefix(name, IMAGE_NAMESPACE_PREFIX) &&
                       strchr(name + strlen(IMAGE_NAMESPACE_PREFIX), '/') != NULL,
         };
@@ -233,8 +232,7 @@ static json_t *metadata_of(struct agent *agent, const char *name, const char *ke
     return metadata;
 }
 
-static void write_object(struct announcement *announcement, const struct loaded_image *image,
-                         bool is_local_only)
+static void write_object(struct announcement *announcement, const struct loaded_image *image)
 {
     struct agent *agent = announcement->agent;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -247,8 +245,6 @@ static void write_object(struct announcement *announcement, const struct loaded_
         image->digest, "node", node, "architecture", ARCHITECTURE);
     if (image->size_bytes > 0)
         (void)json_object_set_new(json, "sizeBytes", json_integer((json_int_t)image->size_bytes));
-    if (is_local_only)
-        (void)json_object_set_new(json, "localOnly", json_true());
     MEM_AUTO char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
     const struct core_request request = {
@@ -274,11 +270,9 @@ static void announce(struct announcement *announcement, const struct loaded_imag
         image_strings_add(&announcement->digests, image->digest);
     if (image_reference_parse(image->name, &reference, &ignored) < 0)
         return;
-    /* A tag from 0.2.0 keeps its meaning. Its pods would otherwise pull from a registry. */
-    if (!loaded_find(announcement->agent, &reference, &before))
-        write_object(announcement, image, string_has_prefix(image->name, IMAGE_NAMESPACE_PREFIX));
-    else if (strcmp(before.digest, image->digest) != 0)
-        write_object(announcement, image, before.is_local_only);
+    if (!loaded_find(announcement->agent, &reference, &before) ||
+        strcmp(before.digest, image->digest) != 0)
+        write_object(announcement, image);
 }
 
 void loaded_announce(struct agent *agent, struct image_strings *references, loaded_done *done,

@@ -23,8 +23,7 @@ struct loaded_image {
     uint64_t size_bytes;                  /* Disk usage; 0 unless the image is a namespace's. */
     uint64_t created_wall_ms;             /* When the object was created. */
     bool has_owner;
-    bool is_local_only; /* A pod needs a local name for it. False for the objects of 0.2.0. */
-    bool is_tag;        /* A tag of a namespace's image (namespace_images.h). */
+    bool is_tag; /* A tag of a namespace's image (namespace_images.h). */
 };
 
 /* Returns false unless the object, which any node may have written, is a valid LoadedImage. */

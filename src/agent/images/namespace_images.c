@@ -98,8 +98,7 @@ const char *namespace_images_resolve(struct agent *agent, const char *namespace_
     if (!find_named(agent, namespace_name, name, pinned_digest, &found))
         return name;
     /* Another pod has already been allowed to run a pinned digest under this name. */
-    const bool poses = found.is_local_only && pinned_digest[0] == '\0' &&
-                       !model_image_is_local(name) &&
+    const bool poses = pinned_digest[0] == '\0' && !model_image_is_local(name) &&
                        !string_has_prefix(name, IMAGE_NAMESPACE_PREFIX);
     return poses ? name : image_namespace_name(namespace_name, found.digest, buffer);
 }

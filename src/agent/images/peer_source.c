@@ -153,8 +153,7 @@ static bool ask_about_blob(struct jobs *jobs, uint64_t node, const char *digest,
     if (proven_to != NULL)
         peer_target_query(&target, "provenTo", proven_to);
     const bool has =
-        peer_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0 &&
-        (proven_to == NULL || http_header(exchange, API_BLOB_PROVEN_HEADER, 0) != NULL);
+        peer_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0;
     http_end(exchange);
     return has;
 }

@@ -13,7 +13,6 @@
 #include "network_internal.h"
 #include "pool/pool.h"
 #include "shoal/autoscaling.h"
-#include "shoal/features.h"
 #include "state/step.h"
 
 /* The pause between searches for open connections. A connection that opens less than this before a
@@ -269,12 +268,9 @@ void on_demand_each_activity(struct agent *agent,
                              void *context)
 {
     struct on_demand *state = agent->network->on_demand;
-    /* An older agent neither reports connections nor wakes a workload for them. */
-    const bool reports_idle = core_all_support(agent->core, CORE_FEATURE_WAKING_CONNECTIONS);
     for (size_t i = 0; state != NULL && i < state->count; i++) {
         struct on_demand_port *entry = &state->ports[i];
-        if (entry->is_active || reports_idle)
-            visit(context, entry->counted_uid, entry->is_active);
+        visit(context, entry->counted_uid, entry->is_active);
         entry->was_reported = entry->is_active;
         entry->is_active = false;
     }

@@ -217,7 +217,7 @@ int compose_settings_apply(struct podspec *podspec, const struct compose_task *t
         container->readiness_probe = probe_of(check);
     if (request_copies(podspec, task->data_dir, container, error) < 0)
         return -1;
-    if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) && task->can_complete &&
+    if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) &&
         podspec->pod.restart_policy == RUNTIME_RESTART_ALWAYS)
         podspec->pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
     open_devices(podspec, container);

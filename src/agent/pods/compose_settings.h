@@ -8,8 +8,7 @@
 struct compose_task {
     const char *data_dir; /* Of the agent. */
     uint8_t workload_uid[16];
-    uint32_t slot;     /* From 1, as in Swarm. 0 for a workload with one pod on each node. */
-    bool can_complete; /* Every node understands a Deployment's pod that has succeeded. */
+    uint32_t slot; /* From 1, as in Swarm. 0 for a workload with one pod on each node. */
 };
 
 /* Call both after `podspec_translate`. Fails if the pod cannot have one of its settings. */

@@ -26,7 +26,6 @@
 #include "podspec/pod_table.h"
 #include "service_account.h"
 #include "service_links.h"
-#include "shoal/features.h"
 #include "shoal/gangs.h"
 #include "shoal/priority.h"
 #include "volumes/pvc.h"
@@ -314,9 +313,7 @@ static int apply_compose_settings(struct agent *agent, struct agent_pod *pod,
                                   struct podspec *podspec, struct error *error)
 {
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod->uid);
-    struct compose_task task = {.data_dir = agent->options->data_dir,
-                                .can_complete =
-                                    core_all_support(agent->core, CORE_FEATURE_DOCKER_DEFAULTS)};
+    struct compose_task task = {.data_dir = agent->options->data_dir};
     struct model_key key;
     if (assignment != NULL && model_workload_key(assignment->workload_key, &key)) {
         memcpy(task.workload_uid, assignment->slot.workload_uid, sizeof(task.workload_uid));

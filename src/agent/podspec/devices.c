@@ -18,7 +18,6 @@
 #include "podspec/grant.h"
 #include "runtime/active_pods.h"
 #include "runtime/huge_pages.h"
-#include "shoal/features.h"
 
 _Static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 
@@ -45,10 +44,6 @@ static void count_devices(const struct agent *agent)
                                            .count = (uint32_t)device_kind_offered_count(kind) *
                                                     shares_of(agent->options, kind->name)};
     }
-    /* An older node would show the number of pages as bytes. */
-    if (devices->huge_pages_count == 0 ||
-        (agent->core != NULL && !core_all_support(agent->core, CORE_FEATURE_HUGE_PAGES)))
-        return;
     for (size_t i = 0; i < devices->huge_pages_count && devices->counts_count < DEVICE_KINDS_MAX;
          i++)
         devices->counts[devices->counts_count++] =

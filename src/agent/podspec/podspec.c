@@ -393,7 +393,6 @@ static uint32_t idle_connection_ms_of(const struct model_pod *spec)
     const unsigned long long seconds = text != NULL ? strtoull(text, NULL, 10) : 0;
     if (finishes == NULL || strcmp(finishes, "true") != 0)
         return 0;
-    /* An older agent stores the annotation without checking it. */
     return ms_of(seconds > 0 && seconds <= MODEL_IDLE_CONNECTION_S_MAX
                      ? (uint32_t)seconds
                      : MODEL_IDLE_CONNECTION_S_DEFAULT);

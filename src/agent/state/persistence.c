@@ -102,8 +102,6 @@ int state_open(struct agent *agent, struct error *error)
     const struct disk_config config = {.path = agent->options->data_dir};
     if (disk_open(&config, &agent->disk, error) < 0)
         return -1;
-    /* Assume the dedicated file systems until they have been counted. */
-    agent->state->has_filesystems = agent->state->is_gated = disk_is_gated(agent->disk);
     struct disk_batch *batch = disk_batch_new();
     int result = load_identity(agent, batch, error);
     if (result == 0)
@@ -180,30 +178,8 @@ static void commit_within(struct agent *agent, uint64_t delay_ms)
         (void)uv_timer_start(timer, on_gathered, delay_ms, 0);
 }
 
-/* Keeps version 0.2.0 from starting on data that it would misread. A batch holds whole steps, so
- * the format changes together with the objects. Returns true if it has changed. */
-static bool update_gate(struct agent *agent)
-{
-    struct state *state = agent->state;
-    if (state->is_gated == (state->has_filesystems || core_required_schema(agent->core) > 0))
-        return false;
-    state->is_gated = !state->is_gated;
-    disk_batch_gate(state->filling, state->is_gated);
-    return true;
-}
-
-void state_note_filesystems(struct agent *agent, bool has_filesystems)
-{
-    agent->state->has_filesystems = has_filesystems;
-    if (!update_gate(agent))
-        return;
-    agent->state->filling_urgent = true;
-    state_commit(agent);
-}
-
 void state_persist(struct agent *agent, const struct effect *effect)
 {
-    (void)update_gate(agent);
     if (effect->table == EFFECT_TABLE_KEYS) {
         buf_clear(&agent->state->filling_ring);
         buf_append(&agent->state->filling_ring, effect->payload.data, effect->payload.size_bytes);

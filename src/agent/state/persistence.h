@@ -26,8 +26,6 @@ void state_persist(struct agent *agent, const struct effect *effect);
 void state_put_meta(struct agent *agent, const char *key, const char *value);
 /* Starts a commit if one is due. Call it after each `core_step`. */
 void state_commit(struct agent *agent);
-/* Reports whether this node has dedicated file systems, which version 0.2.0 cannot mount. */
-void state_note_filesystems(struct agent *agent, bool has_filesystems);
 
 const struct state_origin *state_origin(const struct agent *agent);
 /* Returns the result of the last commit. */

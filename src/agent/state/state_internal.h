@@ -13,8 +13,6 @@ struct state {
     /* The batch has a change that may not wait any longer. */
     bool filling_urgent;
     bool committing;
-    bool is_gated; /* As of the batch that is being filled. See `disk_batch_gate`. */
-    bool has_filesystems;
     struct error disk_error; /* ERROR_NONE if the last commit succeeded. */
     struct error commit_error;
     uv_timer_t commit_retry, commit_gather;

@@ -10,7 +10,6 @@
 #include "jobs.h"
 #include "pvc.h"
 #include "pvc_storage.h"
-#include "state/persistence.h"
 #include "state/problems.h"
 #include "volume/filesystem.h"
 #include "volume/manifest.h"
@@ -54,7 +53,6 @@ struct filesystems_pass {
     uint64_t id;
     struct volume_fs_usage usage;
     /* The results: */
-    bool has_filesystems; /* Outside of the trash. */
     uint64_t compact_id;
     struct error error;
     size_t directories_count; /* Volumes that should have a file system. */
@@ -104,7 +102,6 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
     struct agent *agent = pass->agent;
     const bool is_kept = fs->role != VOLUME_FS_STAGED;
     struct error error = ERROR_INIT;
-    pass->has_filesystems |= fs->role != VOLUME_FS_TRASHED;
     pass->name = fs->name;
     pass->id = fs->id;
     pass->request = (struct volume_fs_request){
@@ -239,7 +236,6 @@ static void on_pass_ended(void *context)
         }
         if (pass->reviews_directories)
             report_directories(agent, pass);
-        state_note_filesystems(agent, pass->has_filesystems);
         start_compaction(agent, pass->compact_id);
         (void)uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
     }

@@ -72,14 +72,6 @@ static bool match_ban(void *context, const struct core_object *object)
     return true;
 }
 
-/* An agent of 0.2.0 that is kept out logs that it is banned, and recommends `shoal node unban`. */
-static const char *outdated_hint(const struct core *core)
-{
-    return core_required_schema(core) > 0
-               ? "; if it reports a ban, its version is too old for this cluster: upgrade it"
-               : "";
-}
-
 /* Searches the members and the bans, and the second only if the first has no match. Sends an error
  * response and returns false unless exactly one node matches. */
 static bool find(struct api_request *request, const char *text, bool bans_first,
@@ -102,8 +94,7 @@ static bool find(struct api_request *request, const char *text, bool bans_first,
         return true;
     if (ret_search->count == 0)
         respond_failure(request, 404, "NotFound", NULL,
-                        "no node has the name or ID '%s' (an ID has 16 hex digits)%s", text,
-                        bans_first ? outdated_hint(core) : "");
+                        "no node has the name or ID '%s' (an ID has 16 hex digits)", text);
     else
         respond_failure(request, 409, "Conflict", NULL,
                         "%zu nodes are named '%s': specify one by its ID (see shoal gossip status)",
@@ -155,8 +146,7 @@ void bans_delete(struct api_request *request)
     if (!find(request, name, true, &search))
         return;
     if (!core_is_banned(request->api->host.core, search.node))
-        respond_failure(request, 404, "NotFound", NULL, "%s is not banned%s", name,
-                        outdated_hint(request->api->host.core));
+        respond_failure(request, 404, "NotFound", NULL, "%s is not banned", name);
     else
         submit(request, CORE_DELETE, search.node, (struct bytes){.data = NULL});
 }

@@ -22,12 +22,10 @@ void blobs_handle(struct api_request *request)
     const char *namespace_name = images_namespace(request);
     const char *proven_to = namespace_name == NULL ? request_query(request, "provenTo") : NULL;
     if (proven_to != NULL) {
-        if (host->images->blob_is_proven(host->context, request->name, proven_to)) {
-            respond_header(request, API_BLOB_PROVEN_HEADER, "1");
+        if (host->images->blob_is_proven(host->context, request->name, proven_to))
             respond_success(request);
-        } else {
+        else
             respond_error(request, ERROR_NOT_FOUND, "this node has no proof for the blob");
-        }
         return;
     }
     const struct api_blob_request wanted = {

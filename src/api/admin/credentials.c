@@ -469,7 +469,7 @@ static void discard_credential(struct api *api, const char *name)
 }
 
 /* The deletion of one credential ends every token that depends on it. Deleting the credentials that
- * are left without tokens frees their names, and informs older agents. */
+ * are left without tokens frees their names. */
 void credentials_delete(struct api_request *request)
 {
     struct api *api = request->api;

@@ -10,13 +10,9 @@
 #include "entries.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
-#include "shoal/features.h"
 
-static int check_provider_entry(const struct core *core, const char *key, json_t *value,
-                                struct error *error)
+static int check_provider_entry(const char *key, json_t *value, struct error *error)
 {
-    if (!core_all_support(core, CORE_FEATURE_OIDC))
-        return error_set(error, ERROR_UNSUPPORTED, "it needs a newer agent on every node");
     if (strcmp(key, OIDC_KEY) == 0)
         return oidc_settings_check(value, error);
     if (!string_has_prefix(key, OIDC_USER_PREFIX) || strlen(key) != strlen(OIDC_USER_PREFIX) + 16 ||
@@ -42,7 +38,7 @@ static void restore_provider(struct api_request *request, bool is_recorded)
     (void)snprintf(key, sizeof(key), PROVIDER_PREFIX "%s", request->name);
     model_json_write(field_at(entry, "value"), &body);
     const bool is_settings = strcmp(key, OIDC_KEY) == 0, exists = core_object(core, key, &current);
-    if (check_provider_entry(core, key, field_at(entry, "value"), &error) < 0)
+    if (check_provider_entry(key, field_at(entry, "value"), &error) < 0)
         respond_error(request, error.code, error.message);
     else if (exists && (!is_settings || bytes_equal(current.body, bytes_of_buf(&body))))
         entry_respond(request, "unchanged");

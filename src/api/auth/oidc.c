@@ -15,7 +15,6 @@
 #include "rbac.h"
 #include "rbac_index.h"
 #include "request/pending.h"
-#include "shoal/features.h"
 
 /* A key that the provider has withdrawn is accepted for at most this long, if the provider
  * responds. */
@@ -329,10 +328,6 @@ void oidc_put(struct api_request *request)
     if (request->body.size_bytes > OIDC_DOCUMENT_BYTES_MAX)
         (void)error_set(&error, ERROR_INVALID, "the settings exceed %zu KiB",
                         OIDC_DOCUMENT_BYTES_MAX >> 10);
-    else if (!core_all_support(request->api->host.core, CORE_FEATURE_OIDC))
-        (void)error_set(
-            &error, ERROR_UNSUPPORTED,
-            "an identity provider needs a newer agent on every node; finish the upgrade first");
     if (error.code != ERROR_NONE || oidc_settings_check(settings, &error) < 0) {
         respond_error(request, error.code, error.message);
         return;

@@ -36,8 +36,7 @@
 
 static wall_ms_t end_of(const json_t *slot)
 {
-    /* Version 0.2.0 let a join token start a session, and noted it in the slot. */
-    return json_object_get(slot, "token") == NULL ? (wall_ms_t)field_number(slot, "ends", 0) : 0;
+    return (wall_ms_t)field_number(slot, "ends", 0);
 }
 
 /* Uses the authority key with this index. Returns false if there is none. */

@@ -4,7 +4,6 @@
 #include "issuer.h"
 #include "kinds/implicit.h"
 #include "model/encoding/json_field.h"
-#include "shoal/features.h"
 
 static json_t *payload_of(const struct token_claims *claims, const char *issuer)
 {
@@ -47,9 +46,6 @@ bool token_issue(struct api *api, const struct token_claims *claims, const char 
     if (implicit != NULL)
         complete.account_uid = field_text(implicit, "uid");
     json_auto_t *payload = payload_of(&complete, buf_text(&url));
-    if (core_all_support(api->host.core, CORE_FEATURE_SIGNING_KEYS))
-        token_sign(keys, payload, previous, text);
-    else
-        token_sign_symmetric(keys, payload, text);
+    token_sign(keys, payload, previous, text);
     return true;
 }

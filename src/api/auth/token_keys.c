@@ -2,17 +2,13 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
-#include "base/base64.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "jwt/jwt.h"
 #include "seal/digest.h"
 
-/* {"alg":"HS256","typ":"JWT"} in base64url. */
-#define SYMMETRIC_HEADER "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9."
 /* A signature takes 0.1 ms to verify, and a change of a role verifies those of all open watches
  * again. The tokens that were valid are therefore remembered. */
 #define VERIFIED_COUNT        4096
@@ -20,7 +16,6 @@
 
 struct token_keys {
     struct jwt_keys pairs;
-    uint8_t secrets[CORE_KEYS_MAX][SEAL_DIGEST_BYTES]; /* For HS256, in the same order. */
     struct verified_token {
         uint8_t digest[VERIFIED_DIGEST_BYTES];
         uint8_t key_index;
@@ -34,7 +29,6 @@ struct token_keys *token_keys_new(const struct authority_keys *authorities)
     ASSERT(authorities->count > 0);
     for (size_t i = 0; i < authorities->count; i++) {
         const uint8_t *secret = authorities->keys[i].secret;
-        seal_mac(secret, bytes_of_string("shoal service account tokens"), keys->secrets[i]);
         seal_mac(secret, bytes_of_string("shoal token signing key 1"), seed);
         keys->pairs.keys[keys->pairs.count++] = jwt_key_derive(seed);
     }
@@ -47,7 +41,6 @@ void token_keys_free(struct token_keys *keys)
     if (keys == NULL)
         return;
     jwt_keys_fini(&keys->pairs);
-    explicit_bzero(keys->secrets, sizeof(keys->secrets));
     mem_free(keys);
 }
 
@@ -56,26 +49,10 @@ json_t *token_keys_publish(const struct token_keys *keys)
     return jwt_keys_publish(&keys->pairs);
 }
 
-/* ---- Verifying. These functions return the index of the key that signed, or the keys' count. */
+/* ---- Verifying */
 
-static size_t find_symmetric_signer(const struct token_keys *keys, const char *text)
-{
-    uint8_t mac[SEAL_DIGEST_BYTES];
-    buf_auto_t given = BUF_INIT;
-    const char *dot = strrchr(text, '.');
-    size_t index = 0;
-    if (!base64url_decode(dot + 1, strlen(dot + 1), &given) || given.size_bytes != sizeof(mac))
-        return keys->pairs.count;
-    for (; index < keys->pairs.count; index++) {
-        seal_mac(keys->secrets[index], (struct bytes){(const uint8_t *)text, (size_t)(dot - text)},
-                 mac);
-        if (seal_mac_equal(given.data, mac))
-            break;
-    }
-    return index;
-}
-
-static size_t find_asymmetric_signer(struct token_keys *keys, const char *text)
+/* Returns the index of the key that signed, or the keys' count. */
+static size_t find_signer(struct token_keys *keys, const char *text)
 {
     uint8_t digest[SEAL_DIGEST_BYTES];
     seal_digest(bytes_of_string(text), digest);
@@ -99,9 +76,7 @@ json_t *token_open(struct token_keys *keys, const char *text, bool *ret_is_old)
 {
     if (strlen(text) > JWT_BYTES_MAX)
         return NULL;
-    const size_t index = string_has_prefix(text, SYMMETRIC_HEADER)
-                             ? find_symmetric_signer(keys, text)
-                             : find_asymmetric_signer(keys, text);
+    const size_t index = find_signer(keys, text);
     *ret_is_old = index > 0;
     return index < keys->pairs.count ? jwt_peek(text) : NULL;
 }
@@ -112,20 +87,8 @@ void token_sign(struct token_keys *keys, const json_t *payload, const char *prev
                 struct buf *text)
 {
     json_auto_t *before = jwt_peek(previous);
-    if (json_equal(before, payload) && find_asymmetric_signer(keys, previous) == 0)
+    if (json_equal(before, payload) && find_signer(keys, previous) == 0)
         buf_append_text(text, previous);
     else
         jwt_sign(keys->pairs.keys[0], payload, text);
-}
-
-void token_sign_symmetric(const struct token_keys *keys, const json_t *payload, struct buf *text)
-{
-    uint8_t mac[SEAL_DIGEST_BYTES];
-    const size_t begin = text->size_bytes;
-    MEM_AUTO char *json = json_dumps(payload, JSON_COMPACT | JSON_SORT_KEYS);
-    buf_append_text(text, SYMMETRIC_HEADER);
-    base64url_encode(bytes_of_string(json), text);
-    seal_mac(keys->secrets[0], (struct bytes){text->data + begin, text->size_bytes - begin}, mac);
-    buf_append_byte(text, '.');
-    base64url_encode((struct bytes){mac, sizeof(mac)}, text);
 }

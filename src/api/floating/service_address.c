@@ -6,7 +6,6 @@
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
-#include "shoal/features.h"
 
 struct assignment {
     struct api_request *request;
@@ -50,13 +49,7 @@ static bool has_address(const struct assignment *assignment, uint32_t ip)
 static const char *find_other_user(const struct assignment *assignment, uint32_t ip)
 {
     const struct floating_address *used = services_floating_at(assignment->services, ip);
-    if (used == NULL)
-        return NULL;
-    const char *obstacle = floating_sharing_obstacle(used, &assignment->spec);
-    if (obstacle == NULL && !has_address(assignment, ip) &&
-        !core_all_support(assignment->request->api->host.core, CORE_FEATURE_SHARED_ADDRESSES))
-        return "is used by another Service, and sharing it needs a newer agent on every node";
-    return obstacle;
+    return used != NULL ? floating_sharing_obstacle(used, &assignment->spec) : NULL;
 }
 
 /* Returns NULL if the Service may have the address, or else the reason. It does not name other

@@ -13,7 +13,6 @@
 #include "model/pod/huge_pages.h"
 #include "model/pod/qos.h"
 #include "model/units/quantity.h"
-#include "shoal/features.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
 
@@ -205,8 +204,7 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
                   "conditions", conditions(api->host.core, member, now), "addresses", "type",
                   "InternalIP", "address", address_text, "type", "Hostname", "address",
                   present_text(record->name), "nodeInfo", node_info(record, labels, id));
-    if (record->schema >= CORE_FEATURE_CONFINEMENT)
-        (void)json_object_update_new(status, node_features(record));
+    (void)json_object_update_new(status, node_features(record));
     /* Prometheus finds a node's metrics at this port. */
     (void)json_object_set_new(
         status, "daemonEndpoints",

@@ -20,7 +20,6 @@
 #include "model/object/implied.h"
 #include "service/limits.h"
 #include "service/service.h"
-#include "shoal/features.h"
 
 static const struct services *table_of(struct api *api)
 {
@@ -112,11 +111,6 @@ static void add_conditions(struct api *api, const struct service *service,
     if (service->spec->floating_ip != 0)
         add_problem(object, status, "FloatingAddressReady",
                     floating_why_service(api, service, &why), &why);
-    buf_clear(&why);
-    if (service->spec->restricts_sources &&
-        !core_all_support(api->host.core, CORE_FEATURE_SOURCE_RANGES))
-        buf_append_text(&why, "nodes with an older agent accept all clients; finish the upgrade");
-    add_problem(object, status, "SourceRangesEnforced", "OlderAgent", &why);
 }
 
 void service_diagnose(struct api *api, const struct core_object *object, json_t *item)
@@ -519,22 +513,6 @@ static json_t *stored_service(struct api *api, const struct resource_path *path,
     return model_body_parse(object.body);
 }
 
-/* Rejects new source ranges while an older agent would let every client in. */
-static bool check_sources(struct api_request *request, const json_t *json, const json_t *stored)
-{
-    if (core_all_support(request->api->host.core, CORE_FEATURE_SOURCE_RANGES))
-        return true;
-    json_auto_t *ranges = model_service_source_ranges(json);
-    json_auto_t *stored_ranges = model_service_source_ranges(stored);
-    if (json_array_size(ranges) == 0 ||
-        (json_equal(ranges, stored_ranges) &&
-         json_equal(field_at(json, "spec.type"), field_at(stored, "spec.type"))))
-        return true;
-    respond_error(request, ERROR_UNSUPPORTED,
-                  "source ranges need a newer agent on every node; finish the upgrade first");
-    return false;
-}
-
 bool service_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     const char *name = field_text(json, "metadata.name");
@@ -566,8 +544,7 @@ bool service_choose(struct api_request *request, const struct resource_path *pat
     for (size_t i = 0; i < json_array_size(ports); i++)
         if (json_is_object(json_array_get(ports, i)))
             complete_port(&writing, json_array_get(ports, i), i, on_nodes);
-    bool free = check_sources(request, json, stored) &&
-                floating_assign(request, path->namespace_name, json, stored);
+    bool free = floating_assign(request, path->namespace_name, json, stored);
     writing.floats = model_service_floating_annotation(json)[0] != '\0';
     free = free && check_address(request, &writing) && check_ports(request, &writing) &&
            (!on_nodes || check_budget(request, &writing));

@@ -131,12 +131,12 @@ const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assign
 
 /* ---- Schedules */
 
-/* Returns NULL if the object with this key is of no such kind, or its record may be outdated. */
-static const struct scheduled_kind *scheduled_kind_of(struct problem_scan *scan, const char *key)
+/* Returns NULL if the object with this key is of no such kind. */
+static const struct scheduled_kind *scheduled_kind_of(const char *key)
 {
     const struct model_kind_info *kind = model_key_kind(key);
     for (size_t i = 0; i < sizeof(scheduled_kinds) / sizeof(scheduled_kinds[0]); i++)
-        if (scheduled_kinds[i].kind == kind && scan->has_run_outcomes)
+        if (scheduled_kinds[i].kind == kind)
             return &scheduled_kinds[i];
     return NULL;
 }
@@ -154,7 +154,7 @@ void schedule_find(struct problem_scan *scan, struct finding *finding)
             !core_object(core, owners[0].key, &object) ||
             memcmp(object.uid, owners[0].uid, sizeof(object.uid)) != 0)
             return;
-        const struct scheduled_kind *scheduled = scheduled_kind_of(scan, object.key);
+        const struct scheduled_kind *scheduled = scheduled_kind_of(object.key);
         json_auto_t *record = scheduled != NULL ? failures_of(scan, object.key, object.uid) : NULL;
         if (record != NULL) {
             finding->schedule.reason = scheduled->type.reason;
@@ -171,7 +171,7 @@ void diagnose_schedule(struct problem_scan *scan, const struct core_object *obje
 {
     buf_auto_t label = BUF_INIT, message = BUF_INIT;
     char time[TIMESTAMP_TEXT_BYTES_MAX], retry[32];
-    const struct scheduled_kind *scheduled = scheduled_kind_of(scan, object->key);
+    const struct scheduled_kind *scheduled = scheduled_kind_of(object->key);
     json_auto_t *record = scheduled != NULL ? failures_of(scan, object->key, object->uid) : NULL;
     const wall_ms_t succeeded_wall_ms = failure_time(record, "succeeded");
     const wall_ms_t failed_wall_ms = failure_time(record, "failed");

@@ -35,8 +35,6 @@ static const struct {
     {"AgentStalled", "Report this as a bug, with the output of `journalctl -u shoal` on {name}."},
     {"APIUnavailable", "Fix the error in the message. If the port is in use on {name}, free it or "
                        "change the agent's --api-port."},
-    {"AppArmorUnavailable", "Enable AppArmor on {name}, or remove the annotation from the "
-                            "workload in the message."},
     {"ARPUnavailable", fix_floating},
     {"FloatingAddressFailure", fix_floating},
     {"HostAddressesUnknown", fix_floating},
@@ -74,6 +72,8 @@ static const struct {
     {"FloatingAddressUnavailable",
      "Check that {name} is on the address's subnet, and that no other host uses the address. "
      "`shoal get addresspools` lists the pools."},
+    {"IncompatiblePeer",
+     "Install the version of {name} on the host in the message, or stop its agent."},
     {"IngressUnavailable", "Fix the error in the message. If a port is in use on {name}, free it "
                            "or change the agent's --http-port or --https-port."},
     {"LogDiskFull",
@@ -89,7 +89,6 @@ static const struct {
      "Adopt or delete the volumes that `shoal volume list -A` shows as orphaned."},
     {"OutdatedAgent", "Install the new release on the node in the message. To go "
                       "back to its version instead, delete the objects that use new features."},
-    {"OutdatedShim", "Repeat the upgrade with --replace-shims, or reboot {name}."},
     {"PodDNSUnavailable", "Let pods reach port 53 of {name}. `shoal net check` shows what fails."},
     {"PodNetworkFailure", "Fix the error in the message, and run `shoal doctor` on {name}."},
     {"PodsUnreachable", "Open the UDP port between the nodes, or load the wireguard module. `shoal "

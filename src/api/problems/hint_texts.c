@@ -183,8 +183,6 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                              "PVC's replication settings {edit}.",
     [HINT_NOT_REPLICATED] = "Keep a copy on another node with `shoal annotate {object} "
                             "shoal.dev/replicas=1`. If the data needs none, use 0 instead of 1.",
-    [HINT_NOT_SHARED] = "To use it on several nodes, upgrade all nodes, then delete the PVC and "
-                        "create it again. The files are kept.",
     [HINT_CSI_DRIVER] = "Install the CSI driver, or repair its pods. `shoal get csinodes -o yaml` "
                         "shows the drivers of each node.",
     [HINT_CSI_PROVISIONING] =

@@ -6,7 +6,6 @@
 
 #include "base/memory.h"
 #include "model/decode/gateway.h"
-#include "shoal/features.h"
 #include "shoal/quarantine.h"
 
 /* The Services to refresh between two checks of the budget. */
@@ -141,7 +140,6 @@ struct problem_scan *problem_scan_new(struct api *api, const char *namespace_nam
     scan->disrupted_namespaces = json_object();
     scan->client_problems = json_array();
     scan->needs = json_object();
-    scan->has_run_outcomes = core_all_support(api->host.core, CORE_FEATURE_RUN_OUTCOMES);
     return scan;
 }
 

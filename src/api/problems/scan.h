@@ -37,7 +37,6 @@ struct problem_scan {
     /* The failure record of one workload, or NULL (failures.c). */
     json_t *crashes;
     uint8_t crashes_workload_uid[16];
-    bool has_run_outcomes; /* The failure records of schedules are up to date. */
 };
 
 /* Initialize it without designators, so that the compiler rejects a type without a hint. */

@@ -33,8 +33,6 @@ static const struct problem_type newer_volume = {"NewerVolume", PROBLEM_SEVERITY
 static const struct problem_type restoring = {"Restoring", PROBLEM_SEVERITY_NOTE, 0,
                                               HINT_RESTORING};
 /* This may be intended, because the directory may exist on only that node. */
-static const struct problem_type not_shared = {"VolumeNotShared", PROBLEM_SEVERITY_NOTE, 0,
-                                               HINT_NOT_SHARED};
 /* Nothing can be done about a missing copy in a cluster of one node. */
 static const struct problem_type single_node = {"NotReplicated", PROBLEM_SEVERITY_NOTE, 0,
                                                 HINT_SINGLE_NODE};
@@ -161,29 +159,6 @@ static void diagnose_copies(struct problem_scan *scan, const struct core_object 
         scan_add(scan, &base);
 }
 
-/* Reports a PVC that is bound to one node, although a new binding would not be. */
-static void diagnose_sharing(struct problem_scan *scan, const struct core_object *object,
-                             const json_t *pvc, struct finding finding)
-{
-    const char *node = field_text(pvc, "status.shoal.node");
-    const model_access_modes_t modes = model_claim_modes(object->body);
-    struct core_object volume;
-    struct model_pv pv;
-    buf_auto_t message = BUF_INIT;
-    if (node[0] == '\0' || (modes & (MODEL_ACCESS_MANY | MODEL_ACCESS_READ_MANY)) == 0 ||
-        !lookup_object(scan->api->host.core, &model_kind_persistentvolume, "",
-                       field_text(pvc, "spec.volumeName"), &volume) ||
-        !model_pv_decode(volume.body, &pv))
-        return;
-    buf_printf(&message, "its pods run only on %s, because it was bound while a node ran 0.2.0",
-               node);
-    finding.type = &not_shared;
-    finding.message = buf_text(&message);
-    if (model_pv_is_shared(&pv, modes))
-        scan_add(scan, &finding);
-    model_pv_fini(&pv);
-}
-
 /* ---- Restores */
 
 struct restore_search {
@@ -239,7 +214,6 @@ void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, s
     char label[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(label, sizeof(label), "pvc/%s in %s", base.name, base.namespace_name);
     base.label = label;
-    diagnose_sharing(scan, object, pvc, base);
     diagnose_driver(scan, pvc, base);
     if (!diagnose_restore(scan, pvc, base))
         diagnose_copies(scan, object, pvc, base);

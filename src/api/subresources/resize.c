@@ -5,7 +5,6 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "request/failures.h"
-#include "shoal/features.h"
 #include "subresources.h"
 #include "write/write.h"
 
@@ -56,16 +55,6 @@ static json_t *config_of_resize(const json_t *given)
                      field_at(given, "metadata.resourceVersion"), "spec", spec);
 }
 
-/* An older node would replace the pod. */
-static bool nodes_can_resize(struct write *write)
-{
-    if (core_all_support(write->api->host.core, CORE_FEATURE_POD_SIZES))
-        return true;
-    respond_error(write->request, ERROR_UNSUPPORTED,
-                  "resizing a pod needs a newer agent on every node; finish the upgrade first");
-    return false;
-}
-
 static bool read_resize(struct write *write)
 {
     struct api_request *request = write->request;
@@ -90,7 +79,6 @@ void resize_handle(struct api_request *request, const struct resource_path *path
 {
     static const struct write_stage stages[] = {
         {WRITE_READING, write_read_options},
-        {WRITE_READING, nodes_can_resize},
         {WRITE_READING, read_resize},
         WRITE_STAGES_END,
     };

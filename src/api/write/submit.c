@@ -283,8 +283,8 @@ static bool commit(struct write *write)
     return outcome->code == ERROR_NONE;
 }
 
-/* Credentials that are older than their namespace are not bound to its UID, and older agents ignore
- * that binding. Deleting them comes last, because it steps the core. */
+/* Credentials that are older than their namespace are not bound to its UID.
+ * Deleting them comes last, because it steps the core. */
 static bool conclude_write(struct write *write)
 {
     const bool is_done = respond_committed(write);

@@ -247,7 +247,7 @@ static json_t *read_newest(struct entries *entries)
     else if (field_find(lines, "type", MODEL_ENTRY_NODE) == NULL ||
              !json_equal(field_at(json_array_get(lines, 0), "cluster"), cluster))
         (void)error_set(&entries->newest_error, ERROR_UNSUPPORTED,
-                        "version 0.2.0 has made or read that backup");
+                        "version 0.2.0 made that backup");
     return lines;
 }
 

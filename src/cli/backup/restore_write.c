@@ -119,8 +119,8 @@ static int write_once(const struct restore *restore, const struct backup_object 
 }
 
 /* A PVC without a class keeps the built-in one, even if another one has become the default. It
- * names the class only then, because version 0.2.0 would not match it with a PersistentVolume that
- * has none. A dry run shows the default that applies, also to a user who may not list classes. */
+ * names the class only then, so that it otherwise stays as it is in the backup.
+ * A dry run shows the default that applies, also to a user who may not list classes. */
 static int keep_builtin_class(const struct restore *restore, const struct backup_object *object,
                               json_t *json, struct error *error)
 {

@@ -40,8 +40,7 @@ int images_get_manifest(const struct images_scope *scope, const char *image, str
  * image that it lacks. */
 int images_get_config(const struct images_scope *scope, const char *image, bool may_pull,
                       json_t **ret_config, struct error *error);
-/* Pulls an image, and appends the digest that pods report for it. Fails with ERROR_UNSUPPORTED if
- * the agent is too old for that. */
+/* Pulls an image, and appends the digest that pods report for it. */
 int images_pull_digest(const struct images_scope *scope, const char *image, struct buf *digest,
                        struct error *error);
 /* Requests that the agent pull an image, shows progress, and appends the node's name to `node`. */

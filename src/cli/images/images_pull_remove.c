@@ -89,12 +89,7 @@ int images_pull_digest(const struct images_scope *scope, const char *image, stru
                        struct error *error)
 {
     buf_auto_t node = BUF_INIT;
-    if (request_pull(scope, image, &node, digest, error) < 0)
-        return -1;
-    return digest->size_bytes > 0
-               ? 0
-               : error_set(error, ERROR_UNSUPPORTED, "node %s reports no digest; upgrade its agent",
-                           buf_text(&node));
+    return request_pull(scope, image, &node, digest, error);
 }
 
 static int pull_image(const struct images_scope *scope, const char *image, struct error *error)

@@ -10,10 +10,6 @@
 #include "objects/convert.h"
 #include "up.h"
 
-/* Nothing sets this condition, so the pod is never ready. That is for nodes of version 0.2.0, which
- * do not know MODEL_LABEL_COMPOSE_ONE_OFF. */
-#define NEVER_READY "compose.shoal.dev/one-off"
-
 /* ---- The model */
 
 static json_t *service_model(const struct compose_project *project, const char *name)
@@ -80,10 +76,9 @@ static json_t *pod_of(const struct up *up, const struct compose_service *service
     json_t *pod = json_deep_copy(compose_pod_template(service->workload));
     json_t *spec = json_object_get(pod, "spec");
     json_auto_t *patch = json_pack(
-        "{s:s, s:s, s:{s:o, s:{s:s}}, s:{s:s, s:[{s:s}]}}", "apiVersion", "v1", "kind", "Pod",
-        "metadata", "generateName", json_sprintf("%.45s-run-", project_name(service->workload)),
-        "labels", MODEL_LABEL_COMPOSE_ONE_OFF, "true", "spec", "restartPolicy", "Never",
-        "readinessGates", "conditionType", NEVER_READY);
+        "{s:s, s:s, s:{s:o, s:{s:s}}, s:{s:s}}", "apiVersion", "v1", "kind", "Pod", "metadata",
+        "generateName", json_sprintf("%.45s-run-", project_name(service->workload)), "labels",
+        MODEL_LABEL_COMPOSE_ONE_OFF, "true", "spec", "restartPolicy", "Never");
     (void)json_object_update_recursive(pod, patch);
     json_t *container = json_array_get(field_at(spec, "containers"), 0);
     (void)json_object_del(container, "ports");

@@ -21,7 +21,7 @@ static bool is_overridden(const struct cli_arguments *arguments)
            cli_values_count(arguments, "remove-orphans") > 0;
 }
 
-/* An object without a record is from an earlier version. A workload then counts as foreign only if
+/* An object without a record is from a backup of 0.2.0. A workload then counts as foreign only if
  * the files have none of the project's workloads. */
 static bool is_foreign(const struct project *project, const json_t *object, bool has_overlap)
 {

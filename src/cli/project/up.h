@@ -133,7 +133,7 @@ int up_pull(struct up *up, struct error *error);
 /* up_images.c: gives the services a volume for each VOLUME of their images. That may replace all
  * manifests, which are then named and validated again. Call it after up_build(). */
 int up_add_image_volumes(struct up *up, struct error *error);
-/* Asks before a rollback takes such a volume from a service, as one to version 0.2.0's would. */
+/* Asks before a rollback takes such a volume from a service. */
 int up_check_image_volumes(struct up *up, struct error *error);
 
 /* up_placement.c: decides where the services that share storage run, and records that in their

@@ -32,17 +32,6 @@ static void print_warnings(const struct up *up, const struct client_response *re
         }
 }
 
-/* Version 0.2.0 only warns about the annotation, and would start the pod without its files. */
-static int check_support(const struct client_response *response, struct error *error)
-{
-    for (size_t i = 0; i < response->warnings_count; i++)
-        if (strstr(response->warnings[i], MODEL_ANNOTATION_COPY_FILES) != NULL)
-            return error_set(error, ERROR_UNSUPPORTED,
-                             "copying files into a volume needs a newer agent on every node; "
-                             "upgrade the cluster first");
-    return 0;
-}
-
 struct applied {
     json_t *object;            /* A new reference to the result. */
     char result[RESULT_BYTES]; /* "created", "configured" or "unchanged". */
@@ -75,8 +64,6 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
     if (is_dry_run == up->project.is_dry_run)
         print_warnings(up, &response);
     int result = client_response_check(&response, error);
-    if (result == 0)
-        result = check_support(&response, error);
     if (result == 0)
         ret_applied->object =
             json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);

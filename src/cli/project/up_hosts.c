@@ -76,7 +76,7 @@ static bool is_in_group(const struct up *up, const json_t *group, const struct u
     return false;
 }
 
-/* Pods of an earlier version have no record. Those of a service that spans nodes prove nothing. */
+/* Finds the places that have no record. The pods of a service that spans nodes prove nothing. */
 static void add_pod_places(const struct up *up, const json_t *group, const json_t *pod,
                            json_t *places, bool *is_proven)
 {

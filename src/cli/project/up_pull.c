@@ -63,7 +63,7 @@ static int pull_service(const struct up *up, const struct up_service *service, c
     struct error failure = ERROR_INIT;
     (void)fprintf(project->cli->io.out, "Pulling %s\n", service->compose->name);
     int result = images_pull_digest(&scope, image, digest, &failure);
-    if (result < 0 && !is_privileged && failure.code != ERROR_UNSUPPORTED) {
+    if (result < 0 && !is_privileged) {
         *error = failure;
         return error_prefix(error, "nothing was changed: cannot pull the image of service %s",
                             service->compose->name);

@@ -38,23 +38,20 @@ struct upgrade {
 
 /* ---- Health */
 
-/* With `replaces_shims`, omits the warnings that this command is about to resolve. */
-static int64_t count_subjects(const json_t *list, bool replaces_shims)
+static int64_t count_subjects(const json_t *list)
 {
     int64_t count = 0;
     JSON_ARRAY_FOREACH (item, list)
-        if (!replaces_shims || strstr(field_text(item, "hint"), "--replace-shims") == NULL)
-            count += (uint32_t)field_number(item, "count", 1);
+        count += (uint32_t)field_number(item, "count", 1);
     return count;
 }
 
-static bool read_health(const struct upgrade *upgrade, struct ssh *host, struct health *ret_health)
+static bool read_health(struct ssh *host, struct health *ret_health)
 {
-    const bool replaces_shims = cli_flag(upgrade->arguments, "replace-shims", false);
     json_auto_t *report = remote_query(host, "shoal status --problems -o json 2>/dev/null");
     bool is_valid = json_is_array(field_at(report, "problems"));
-    *ret_health = (struct health){count_subjects(field_at(report, "problems"), false),
-                                  count_subjects(field_at(report, "warnings"), replaces_shims)};
+    *ret_health = (struct health){count_subjects(field_at(report, "problems")),
+                                  count_subjects(field_at(report, "warnings"))};
     return is_valid;
 }
 
@@ -73,7 +70,7 @@ static int await_health(const struct upgrade *upgrade, struct ssh *host, struct 
     ssh_report(host, "waiting until the cluster is healthy");
     for (unsigned healthy_count = 0, responses_count = 0;; (void)sleep(1)) {
         struct health now;
-        bool responds = read_health(upgrade, host, &now);
+        bool responds = read_health(host, &now);
         bool is_healthy = responds && now.problems_count <= upgrade->before.problems_count &&
                           now.warnings_count <= upgrade->before.warnings_count;
         responses_count = responds ? responses_count + 1 : 0;
@@ -94,7 +91,7 @@ static int await_health(const struct upgrade *upgrade, struct ssh *host, struct 
 
 static int check_health(struct upgrade *upgrade, struct error *error)
 {
-    if (read_health(upgrade, &upgrade->hosts[0], &upgrade->before) &&
+    if (read_health(&upgrade->hosts[0], &upgrade->before) &&
         (upgrade->before.problems_count == 0 || cli_flag(upgrade->arguments, "force", false)))
         return 0;
     show_health(&upgrade->hosts[0]);

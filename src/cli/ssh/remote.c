@@ -66,6 +66,11 @@ int remote_check_version(const char *agent, const char *binary, struct error *er
     if (!parse_release(agent, from) || !parse_release(binary, to))
         return error_set(error, ERROR_CONFLICT, "cannot compare the versions '%.40s' and '%.40s'",
                          agent, binary);
+    if (from[0] == 0 && from[1] < 3 && (to[0] > 0 || to[1] >= 3))
+        return error_set(error, ERROR_CONFLICT,
+                         "the cluster runs 0.%lu.%lu, which is incompatible with this binary; "
+                         "restore an off-site backup into a new cluster (docs/how-to/upgrade.md)",
+                         from[1], from[2]);
     size_t first = from[0] != to[0] ? 0 : from[1] != to[1] ? 1 : 2; /* The first difference. */
     bool is_older = to[first] < from[first];
     if (!is_older && (first == 2 || (to[first] == from[first] + 1 && (first == 1 || to[1] == 0))))

@@ -197,7 +197,6 @@ struct control_workload {
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
     char *cron_lease;
     bool is_gang;
-    bool has_attempts;        /* When the gang was decoded, all nodes supported attempts. */
     bool runs_parallel;       /* The Job's pods share `cron_lease`. */
     bool is_mirror;           /* The object is a Pod that mirrors a pod of another workload. */
     enum model_pod_hold hold; /* What a Pod waits for before it may be scheduled. */

@@ -48,7 +48,6 @@ struct status_write {
 
 struct gateways {
     uint64_t node;
-    uint16_t schema;
     const struct acme_host *host;
     bool is_in_use; /* An object of the Gateway API has been seen. */
     bool is_writer;
@@ -57,7 +56,6 @@ struct gateways {
     uint64_t revision; /* See `services_each_changed_ingress`. */
     json_t *queue;     /* The keys of the objects to check, in order. */
     json_t *addresses;
-    bool has_old_nodes;
     struct status_write writes[WRITES_MAX];
 };
 
@@ -109,8 +107,7 @@ static bool is_first_in_order(const struct gateways *gateways, const struct cont
 {
     const uint64_t seed = hash64(MODEL_GATEWAY_CONTROLLER, strlen(MODEL_GATEWAY_CONTROLLER), 0);
     for (size_t i = 0; i < view->members_count; i++)
-        if (view->members[i].record->schema >= gateways->schema &&
-            hash64_pair(seed, view->members[i].node) > hash64_pair(seed, gateways->node))
+        if (hash64_pair(seed, view->members[i].node) > hash64_pair(seed, gateways->node))
             return false;
     return true;
 }
@@ -130,22 +127,16 @@ static void find_addresses(struct status_run *run)
     size_t count = 0;
     const struct floating_address *floating = services_floating(run->services, &count);
     json_t *addresses = json_array();
-    bool has_old_nodes = false;
     for (size_t i = 0; i < count; i++)
         if (floating[i].ingress)
             add_address(addresses, model_ipv4_format(floating[i].ip, text));
     const bool floats = json_array_size(addresses) > 0;
-    for (size_t i = 0; i < run->view->members_count; i++) {
-        const struct wire_member *member = run->view->members[i].record;
-        has_old_nodes |= member->schema < gateways->schema;
-        if (!floats && member->schema >= gateways->schema)
-            add_address(addresses, address_format_ip(member->address.ip, text));
-    }
-    if (!json_equal(addresses, gateways->addresses) || has_old_nodes != gateways->has_old_nodes)
+    for (size_t i = 0; i < run->view->members_count && !floats; i++)
+        add_address(addresses, address_format_ip(run->view->members[i].record->address.ip, text));
+    if (!json_equal(addresses, gateways->addresses))
         gateways->revision = 0;
     json_decref(gateways->addresses);
     gateways->addresses = addresses;
-    gateways->has_old_nodes = has_old_nodes;
 }
 
 static bool has_certificate(void *context, const struct model_gateway_ref *ref)
@@ -232,15 +223,14 @@ static void check_object(struct status_run *run, const char *key, struct status_
     const struct bytes text = slice_member(counts ? stored->body : object->body, "status");
     json_auto_t *old = slice_parse(text);
     run->spent_bytes += text.size_bytes;
-    json_t *status = gateway_status_next(
-        &(struct gateway_status_input){.report = report,
-                                       .old = old,
-                                       .generation = object->generation,
-                                       .now_wall_ms = run->view->now.wall_ms,
-                                       .addresses = run->gateways->addresses,
-                                       .has_old_nodes = run->gateways->has_old_nodes,
-                                       .has_certificate = has_certificate,
-                                       .context = run});
+    json_t *status =
+        gateway_status_next(&(struct gateway_status_input){.report = report,
+                                                           .old = old,
+                                                           .generation = object->generation,
+                                                           .now_wall_ms = run->view->now.wall_ms,
+                                                           .addresses = run->gateways->addresses,
+                                                           .has_certificate = has_certificate,
+                                                           .context = run});
     MEM_AUTO char *body = status != NULL ? dump_status(object, stored, status, &size_bytes) : NULL;
     if (body == NULL || size_bytes > MODEL_STATUS_BYTES_MAX)
         return;
@@ -313,11 +303,10 @@ boot_ms_t gateways_deadline(const struct gateways *gateways)
     return max_u64(gateways->due_boot_ms, gateways->rest_boot_ms);
 }
 
-struct gateways *gateways_new(uint64_t node, uint16_t schema, const struct acme_host *host)
+struct gateways *gateways_new(uint64_t node, const struct acme_host *host)
 {
     struct gateways *gateways = MEM_NEW(struct gateways);
-    *gateways = (struct gateways){
-        .node = node, .schema = schema, .host = host, .due_boot_ms = BOOT_MS_NEVER};
+    *gateways = (struct gateways){.node = node, .host = host, .due_boot_ms = BOOT_MS_NEVER};
     for (size_t i = 0; i < WRITES_MAX; i++)
         gateways->writes[i].gateways = gateways;
     return gateways;

@@ -163,9 +163,8 @@ static struct model_gateway_problem put_listener(const struct gateway_status_inp
 
 static void put_gateway(const struct gateway_status_input *input, json_t *status)
 {
-    static const struct model_gateway_problem
-        invalid_listeners = {"ListenersNotValid", "some listeners are not valid", NULL},
-        old_nodes = {"Pending", "some nodes do not serve Gateways; finish the upgrade", NULL};
+    static const struct model_gateway_problem invalid_listeners = {
+        "ListenersNotValid", "some listeners are not valid", NULL};
     const struct gateway_report *report = input->report;
     const struct conditions conditions = conditions_of(input, input->old, status);
     struct model_gateway_problem programmed = with_reason(invalid_listeners, "Invalid");
@@ -183,10 +182,8 @@ static void put_gateway(const struct gateway_status_input *input, json_t *status
         put_outcome(&conditions, "Accepted", report->accepted);
     else
         put_condition(&conditions, "Accepted", accepted_count > 0, invalid_listeners);
-    put_outcome(
-        &conditions, "Programmed",
-        first_of(first_of(report->accepted.reason == NULL ? report->address : none, programmed),
-                 input->has_old_nodes ? old_nodes : none));
+    put_outcome(&conditions, "Programmed",
+                first_of(report->accepted.reason == NULL ? report->address : none, programmed));
     (void)json_object_set_new(status, "listeners", listeners);
     if (report->ip != 0)
         (void)json_object_set_new(status, "addresses",

@@ -7,9 +7,6 @@
 /* When a ballot is below the floor, the rejection suggests one this far above all known ballots.
  * The floor then cannot overtake the proposer again before it retries. */
 #define FLOOR_HEADROOM 1024
-/* The duration of the extensions that a restart may have erased: that of the controllers' leases.
- */
-#define FORGOTTEN_EXTENSION_MS 15000
 
 /* ---- Rejections */
 
@@ -91,22 +88,6 @@ static void promise(struct registers *registers, uint64_t to,
     send_when_persisted(registers, to, prepare->operation, sequence, &payload);
 }
 
-/* Returns true if the proposer is too old to see that a lease was extended, and could take it. */
-static bool overlooks_extension(struct registers *registers, uint64_t from,
-                                const struct wire_register_prepare *prepare,
-                                const struct record *record)
-{
-    if (prepare->intent != WIRE_REGISTER_INTENT_UNKNOWN || record == NULL)
-        return false;
-    if (record->extender != 0)
-        return from != record->extender && registers->now.boot_ms < record->extended_until_boot_ms;
-    /* After a restart, the value's writer counts as the holder, which must be able to renew. */
-    return record->was_extensible &&
-           registers->now.boot_ms <
-               registers->start_boot_ms + lease_expired_ms(FORGOTTEN_EXTENSION_MS) &&
-           from != record_to_wire(record, &registers->arena).value.writer;
-}
-
 void acceptor_prepare(struct registers *registers, uint64_t from,
                       const struct wire_register_prepare *prepare)
 {
@@ -124,8 +105,6 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
     struct ballot ballot = ballot_of(requested);
     if (ballot.counter >> EPOCH_SHIFT != prepare->epoch)
         return; /* The ballot is from another epoch (3.1). */
-    if (overlooks_extension(registers, from, prepare, record))
-        return;
     /* Reject an equal ballot too, because its proposer may reuse it after a crash. */
     if (record != NULL && ballot_compare(&ballot, &record->promised) <= 0) {
         reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_PROMISED, requested,
@@ -236,7 +215,6 @@ void acceptor_extend(struct registers *registers, uint64_t from,
         return;
     }
     record->extended_boot_ms = registers->now.boot_ms;
-    record->extender = from;
     record->extended_until_boot_ms = registers->now.boot_ms + lease_expired_ms(extend->duration_ms);
     wire_put_register_accepted(&payload, &accepted);
     send_now(registers, from, &payload);

@@ -112,7 +112,7 @@ static void visit(struct registers *registers, struct record *record)
     if (is_roster_key(record->key) || is_busy(registers, record))
         return;
     if (wire.has_value && !is_tombstone(&wire.value)) {
-        if (record->extender != 0)
+        if (record->extended_until_boot_ms != 0)
             age_ms = min_u64(age_ms, record_extended_age_ms(registers, record));
         if (is_obsolete(registers, record->key, &wire.value, age_ms))
             begin(registers, VERB_EXPIRE, record->key, &wire.value);

@@ -205,8 +205,7 @@ static uint64_t put(struct registers *registers, struct bytes name,
 void record_persist(struct registers *registers, struct record *record)
 {
     struct wire_register_record wire = record_to_wire(record, &registers->arena);
-    /* Always present, to tell this record from one of version 0.2.0. No real counter is as low
-     * as 1. */
+    /* A counter of 0 cannot be encoded, and no real one is as low as 1. */
     wire.has_contended = true;
     wire.contended = (struct wire_ballot){.counter = max_u64(record->contended.counter, 1),
                                           .node = record->contended.node};
@@ -245,14 +244,6 @@ void records_erase(struct registers *registers, bool roster_keys)
             erase(registers, record);
 }
 
-/* The lease of a volume is a flag in the body of its binding, which this module does not read. */
-static bool may_hold_extensible_lease(const struct wire_register_record *wire)
-{
-    if (wire->value.has_lease)
-        return !wire->value.lease.released && register_pool_of(wire->key) == REGISTER_POOL_SYSTEM;
-    return !is_tombstone(&wire->value) && begins_with(wire->key, "volume/", strlen("volume/"));
-}
-
 /* Loads a record from disk even if it exceeds the limits, because an acceptor must not forget its
  * promises. The record's age restarts at 0. */
 bool records_restore(struct registers *registers, struct bytes payload)
@@ -275,8 +266,6 @@ bool records_restore(struct registers *registers, struct bytes payload)
         record = acceptor_add(registers, wire.key);
     record->promised = promised;
     record->contended = wire.has_contended ? ballot_of(&wire.contended) : promised;
-    record->was_extensible =
-        wire.has_contended && wire.has_value && may_hold_extensible_lease(&wire);
     if (wire.has_accepted) {
         record->accepted = accepted;
         record_set_value(record, &wire.value);

@@ -89,9 +89,7 @@ struct record {
 
     /* Extensions (proto/registers.md 5.5). Only `contended` is on disk. */
     struct ballot contended; /* No higher ballot that may end a lease has been promised. */
-    uint64_t extender;       /* The node that last extended a lease; 0 if none has. */
     boot_ms_t extended_boot_ms, extended_until_boot_ms;
-    bool was_extensible; /* An earlier process may have extended a lease in this record. */
 };
 RB_HEAD(records, record);
 

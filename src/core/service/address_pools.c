@@ -310,7 +310,7 @@ static void grant(struct services *services, struct entry *entry)
 
 /* Gives each address to the oldest Gateway that has stored it, unless a Service is older still.
  * `entries` are sorted by age. A Gateway keeps its address while it is not served. It counts as no
- * older than Shoal's first class, because version 0.2.0 stored its annotation without a check. */
+ * older than Shoal's first class, because it had no claim to an address before that. */
 static void grant_to_gateways(struct services *services, struct entry *const *entries, size_t count)
 {
     const struct ingress_table *table = &services->ingresses;

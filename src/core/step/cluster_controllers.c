@@ -6,14 +6,13 @@
 #include "shoal/alerts.h"
 #include "shoal/certificates.h"
 #include "shoal/coordinator.h"
-#include "shoal/features.h"
 
 void cluster_controllers_init(struct core *core)
 {
     core->reallocate_boot_ms = BOOT_MS_NEVER;
     core->alerts = alerts_new(core->node, core->config.self.name, core->config.cluster_id);
     core->certificates = acme_new(core->node, core->config.self.name, core->config.acme);
-    core->gateways = gateways_new(core->node, CORE_FEATURE_GATEWAY_API, core->config.acme);
+    core->gateways = gateways_new(core->node, core->config.acme);
 }
 
 void cluster_controllers_fini(struct core *core)

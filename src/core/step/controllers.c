@@ -12,7 +12,6 @@
 #include "records/deletion_scope.h"
 #include "records/features.h"
 #include "records/pod_objects.h"
-#include "shoal/features.h"
 #include "shoal/pod_objects.h"
 #include "writes/commits.h"
 
@@ -55,21 +54,6 @@ static uint64_t disk_patience_ms(const struct core *core, uint32_t congestion)
     return patience_ms < DISK_LATE_MS_MAX ? patience_ms : DISK_LATE_MS_MAX;
 }
 
-static bool all_know_classes(void *context)
-{
-    return core_all_support(context, CORE_FEATURE_STORAGE_CLASSES);
-}
-
-static bool all_know_attempts(void *context)
-{
-    return core_all_support(context, CORE_FEATURE_GANG_ATTEMPTS);
-}
-
-static bool all_know_groups(void *context)
-{
-    return core_all_support(context, CORE_FEATURE_VOLUME_GROUPS);
-}
-
 struct control_view control_view_of(struct core *core)
 {
     const uint32_t congestion =
@@ -98,9 +82,6 @@ struct control_view control_view_of(struct core *core)
         .disk_reached = core->persisted_sequence,
         .find_node = find_node,
         .has_clients = has_clients,
-        .all_know_classes = all_know_classes,
-        .all_know_attempts = all_know_attempts,
-        .all_know_groups = all_know_groups,
         .context = core,
     };
 }

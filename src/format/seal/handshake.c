@@ -17,6 +17,9 @@
 #define RESPONSE_SEALED 33 /* Offset of the sealed part in a response. */
 #define SEALED_BYTES    112
 #define PLAIN_BYTES     (SEAL_PUBLIC_KEY_BYTES + SEAL_SIGNATURE_BYTES)
+/* The versions whose hellos have the same layout (proto/envelope.md 4.5). */
+#define HELLO_VERSION_MIN 2
+#define HELLO_VERSION_MAX 15
 
 _Static_assert(HELLO_MAC + MAC_BYTES == SEAL_HANDSHAKE_HELLO_BYTES, "proto/envelope.md 4.1");
 _Static_assert(RESPONSE_SEALED + SEALED_BYTES == SEAL_HANDSHAKE_RESPONSE_BYTES,
@@ -219,10 +222,16 @@ static enum seal_verdict take_hello(struct seal_handshake *handshake, uint8_t *r
         return SEAL_FORGED;
     if (handshake->peer.by_token && load_be(hello + HELLO_EXPIRES, 8) <= handshake->now_wall_s)
         return SEAL_EXPIRED;
+    handshake->peer.version = hello[0];
+    handshake->peer.is_client = (hello[2] & FLAG_CLIENT) != 0;
+    if (hello[0] != SEAL_HANDSHAKE_VERSION) {
+        ret_out[0] = SEAL_HANDSHAKE_VERSION;
+        *ret_out_bytes = 1;
+        return SEAL_BAD_VERSION;
+    }
     if ((hello[2] & ~FLAGS_KNOWN) != 0 || hello[3] < SEAL_PURPOSE_GOSSIP ||
         hello[3] > SEAL_PURPOSE_WATCH)
         return SEAL_BAD_FLAGS;
-    handshake->peer.is_client = (hello[2] & FLAG_CLIENT) != 0;
     handshake->peer.purpose = (enum seal_purpose)hello[3];
     memcpy(handshake->hello, hello, SEAL_HANDSHAKE_HELLO_BYTES);
 
@@ -294,6 +303,14 @@ static enum seal_verdict take(struct seal_handshake *handshake, uint8_t *ret_out
     return take_proof(handshake);
 }
 
+static bool has_readable_version(const struct seal_handshake *handshake)
+{
+    const uint8_t version = handshake->in[0];
+    if (handshake->state == SEAL_HANDSHAKE_WAIT_HELLO)
+        return version >= HELLO_VERSION_MIN && version <= HELLO_VERSION_MAX;
+    return handshake->state == SEAL_HANDSHAKE_WAIT_PROOF || version == SEAL_HANDSHAKE_VERSION;
+}
+
 enum seal_verdict seal_handshake_feed(struct seal_handshake *handshake, struct bytes in,
                                       size_t *ret_used_bytes,
                                       uint8_t ret_out[static SEAL_HANDSHAKE_OUT_BYTES_MAX],
@@ -311,16 +328,14 @@ enum seal_verdict seal_handshake_feed(struct seal_handshake *handshake, struct b
 
     /* Reject other protocols as soon as the first byte arrives. */
     enum seal_verdict verdict = SEAL_MORE;
-    if (handshake->state != SEAL_HANDSHAKE_WAIT_PROOF && handshake->in[0] != SEAL_HANDSHAKE_VERSION)
+    if (!has_readable_version(handshake))
         verdict = SEAL_BAD_VERSION;
     else if (used_bytes == missing_bytes) {
         verdict = take(handshake, ret_out, ret_out_bytes);
         handshake->in_bytes = 0;
     }
-    if (verdict != SEAL_MORE && verdict != SEAL_OK) {
-        *ret_out_bytes = 0;
+    if (verdict != SEAL_MORE && verdict != SEAL_OK)
         handshake->state = SEAL_HANDSHAKE_FAILED;
-    }
     return verdict;
 }
 

@@ -9,7 +9,6 @@
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "model/admission/grants.h"
-#include "model/admission/pod_settings.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_search.h"
@@ -457,42 +456,6 @@ model_privileges_t model_privileges_of(struct bytes canonical)
     json_auto_t *root = slice_parse_hollow(canonical, true);
     const json_t *pod = pod_of(root);
     return pod != NULL ? model_pod_privileges(pod) : 0;
-}
-
-bool model_has_devices(struct bytes canonical)
-{
-    json_auto_t *root = slice_parse_hollow(canonical, true);
-    return has_device_volume(json_object_get(pod_of(root), "spec"));
-}
-
-static bool has_confining_annotation(struct bytes canonical)
-{
-    if (!model_json_contains(canonical, "\"" MODEL_APP_ARMOR_PREFIX, 1))
-        return false;
-    json_auto_t *root = slice_parse_hollow(canonical, true);
-    JSON_OBJECT_FOREACH (key, value, field_at(pod_of(root), "metadata.annotations"))
-        if (string_has_prefix(key, MODEL_APP_ARMOR_PREFIX) && json_string_length(value) > 0 &&
-            strcmp(json_text(value), "unconfined") != 0)
-            return true;
-    return false;
-}
-
-bool model_has_confinement(struct bytes canonical)
-{
-    /* Quotes inside of strings are escaped, and keys are sorted. */
-    static const char *const fields[] = {
-        "\"appArmorProfile\":{\"localhostProfile\"",
-        "\"appArmorProfile\":{\"type\":\"RuntimeDefault\"", "\"recursiveReadOnly\":\"Enabled\"",
-        "\"recursiveReadOnly\":\"IfPossible\"", "\"supplementalGroupsPolicy\":\"Strict\""};
-    for (size_t i = 0; i < MODEL_COUNT(fields) && canonical.size_bytes > 0; i++)
-        if (model_json_contains(canonical, fields[i], 1))
-            return true;
-    return canonical.size_bytes > 0 && has_confining_annotation(canonical);
-}
-
-bool model_has_unsafe_sysctls(struct bytes canonical)
-{
-    return (model_privileges_of(canonical) >> RULE_SYSCTLS & 1) != 0;
 }
 
 static const struct model_volume_type *find_remote_volume(const json_t *spec)

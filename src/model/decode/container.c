@@ -157,7 +157,6 @@ static void decode_resources(struct model_decoder *decoder, json_t *json,
     resources->extended = model_decode_extended(decoder, limits, &resources->extended_count);
 }
 
-/* Version 0.2.0 has stored resizePolicy without validating it. */
 static bool restarts_for(const json_t *container, const char *resource)
 {
     const json_t *policy =

@@ -226,9 +226,7 @@ void model_backup_end(enum model_backup_task task, const char *failure,
 
 wall_ms_t model_backup_checked_time(const struct model_backup_record *record, wall_ms_t now_wall_ms)
 {
-    return plausible(record->checked_wall_ms != 0 ? record->checked_wall_ms
-                                                  : record->verified_wall_ms,
-                     now_wall_ms);
+    return plausible(record->checked_wall_ms, now_wall_ms);
 }
 
 bool model_backup_is_unchecked(const struct model_backup_record *record, wall_ms_t now_wall_ms)

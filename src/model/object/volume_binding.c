@@ -115,8 +115,6 @@ json_t *model_binding_encode(const struct model_binding *binding)
         (void)json_object_set_new(json, "anywhere", json_true());
     if (binding->is_external)
         (void)json_object_set_new(json, "external", json_true());
-    if (binding->is_directory)
-        (void)json_object_set_new(json, "directory", json_true());
     return model_json_require(json);
 }
 
@@ -142,7 +140,6 @@ bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
     ret_binding->restored_epoch = (uint32_t)field_number(spec, "restored", 0);
     ret_binding->promoting = field_true(spec, "promoting");
     ret_binding->is_external = field_true(spec, "external");
-    ret_binding->is_directory = field_true(spec, "directory");
     ret_binding->leased = field_true(spec, "leased");
     if (!parse_node(field_text(spec, "movedFrom"), &ret_binding->moved_from) ||
         !parse_node(field_text(spec, "movedDigest"), &ret_binding->moved_digest))

@@ -62,22 +62,3 @@ uint64_t model_extended_amount(const char *resource, uint64_t count)
            : count > INT64_MAX / page_bytes ? INT64_MAX
                                             : count * page_bytes;
 }
-
-bool model_mentions_huge_pages(struct bytes canonical)
-{
-    char word[NAME_BYTES_MAX];
-    size_t length = 0;
-    for (size_t i = 0; i < canonical.size_bytes; i++) {
-        if (canonical.data[i] != '"') {
-            if (length < sizeof(word) - 1)
-                word[length++] = (char)canonical.data[i];
-            continue;
-        }
-        word[length] = '\0';
-        length = 0;
-        if (model_huge_page_bytes(word) != 0 || model_huge_page_bytes_of_amount(word) != 0 ||
-            model_is_huge_medium(word))
-            return true;
-    }
-    return false;
-}

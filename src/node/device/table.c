@@ -69,33 +69,6 @@ const struct device_kind *device_table_get(const struct device_table *table, con
     return found;
 }
 
-static bool is_discovered(const struct device_table *table, const char *name)
-{
-    for (size_t i = 0; i < table->kinds_count; i++)
-        if (table->kinds[i].source == DEVICE_SOURCE_DRIVER &&
-            strcmp(table->kinds[i].name, name) == 0)
-            return device_kind_offered_count(&table->kinds[i]) > 0;
-    return false;
-}
-
-void device_table_avoid_hooks(struct device_table *table)
-{
-    size_t kept_count = 0;
-    for (size_t i = 0; i < table->kinds_count; i++) {
-        const struct device_kind kind = table->kinds[i];
-        bool has_hooks = false;
-        for (struct device *at = kind.items; at != NULL && at < kind.items + kind.count; at++)
-            if (at->edits.hooks_count > 0 || (at->common != NULL && at->common->hooks_count > 0)) {
-                at->problem = "the running shim is too old for its hooks; run `shoal node upgrade "
-                              "--replace-shims`";
-                has_hooks = true;
-            }
-        if (!has_hooks || !is_discovered(table, kind.name))
-            table->kinds[kept_count++] = kind;
-    }
-    table->kinds_count = kept_count;
-}
-
 /* Counts the devices from index `from` to before `to` that have `problem`. */
 static size_t count_affected(const struct device_kind *kind, size_t from, size_t to,
                              const char *problem)

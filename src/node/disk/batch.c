@@ -100,11 +100,6 @@ void disk_batch_delete(struct disk_batch *batch, enum disk_table table, struct b
     append(batch, table, true, key, (struct bytes){NULL, 0});
 }
 
-void disk_batch_gate(struct disk_batch *batch, bool is_gated)
-{
-    append(batch, DISK_META, !is_gated, bytes_of_string(GATED_KEY), bytes_of_string(""));
-}
-
 bool batch_next(const struct disk_batch *batch, size_t *offset, struct change *ret_change)
 {
     if (*offset == batch->changes.size_bytes)

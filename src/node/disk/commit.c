@@ -8,11 +8,6 @@
 static int apply(struct disk *disk, MDB_txn *txn, const struct change *change)
 {
     MDB_val key = lmdb_key(change->key.data, change->key.size_bytes);
-    if (change->table == DISK_META && bytes_equal_string(change->key, GATED_KEY)) {
-        const int status = format_write(txn, change->is_delete ? DISK_FORMAT : DISK_FORMAT_GATED);
-        if (status != 0)
-            return status;
-    }
     if (change->is_delete) {
         int status = mdb_del(txn, disk->tables[change->table], &key, NULL);
         return status == MDB_NOTFOUND ? 0 : status;

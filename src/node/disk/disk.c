@@ -86,7 +86,7 @@ int open_tables(MDB_env *env, const char *path, bool create,
         status = mdb_dbi_open(txn, disk_table_name((enum disk_table)table), create ? MDB_CREATE : 0,
                               &tables[table]);
     if (status == 0 && create)
-        status = format_write(txn, DISK_FORMAT);
+        status = format_write(txn);
     if (status != 0) {
         mdb_txn_abort(txn);
         return lmdb_error(path, status, "opening", error);

@@ -55,11 +55,9 @@ bool record_read(enum disk_table table, MDB_val key, MDB_val record, struct byte
 /* Key of the format record in LMDB's main database. */
 #define FORMAT_KEY   "shoal.format"
 #define FORMAT_BYTES 4
-/* The format is DISK_FORMAT_GATED while DISK_META has this key. */
-#define GATED_KEY "gated"
 /* Returns the status of LMDB. */
-int format_write(MDB_txn *txn, uint32_t format);
-/* Fails with ERROR_UNSUPPORTED for a newer format, or ERROR_CORRUPT for an invalid record. */
+int format_write(MDB_txn *txn);
+/* Fails with ERROR_UNSUPPORTED for another format, or ERROR_CORRUPT for an invalid record. */
 int format_check(const char *state_path, MDB_val record, struct error *error);
 int record_corrupt(const char *state_path, const char *what, struct error *error);
 

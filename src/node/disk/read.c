@@ -112,9 +112,3 @@ void disk_usage(struct disk *disk, struct disk_usage *ret_usage)
     }
     *ret_usage = usage;
 }
-
-bool disk_is_gated(struct disk *disk)
-{
-    buf_auto_t value = BUF_INIT;
-    return disk_get(disk, DISK_META, bytes_of_string(GATED_KEY), &value, &ERROR_INIT) == 0;
-}

@@ -36,12 +36,12 @@ bool record_read(enum disk_table table, MDB_val key, MDB_val record, struct byte
     return true;
 }
 
-int format_write(MDB_txn *txn, uint32_t format)
+int format_write(MDB_txn *txn)
 {
     uint8_t bytes[FORMAT_BYTES];
     MDB_dbi root = 0;
     MDB_val key = lmdb_key(FORMAT_KEY, sizeof(FORMAT_KEY) - 1), record = {sizeof(bytes), bytes};
-    store_be(bytes, format, FORMAT_BYTES);
+    store_be(bytes, DISK_FORMAT, FORMAT_BYTES);
     const int status = mdb_dbi_open(txn, NULL, 0, &root);
     return status != 0 ? status : mdb_put(txn, root, &key, &record, 0);
 }
@@ -52,17 +52,18 @@ int format_check(const char *state_path, MDB_val record, struct error *error)
         record.mv_size == FORMAT_BYTES ? (uint32_t)load_be(record.mv_data, FORMAT_BYTES) : 0;
     if (format == 0)
         return record_corrupt(state_path, "its format record is invalid", error);
-    if (format > DISK_FORMAT_GATED)
+    if (format > DISK_FORMAT)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "%s was written by a newer Shoal (format %u, this version supports %d): "
-                         "run that version or a newer one",
-                         state_path, format, DISK_FORMAT_GATED);
-    if (format < DISK_FORMAT)
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "%s was written by a build of Shoal before 0.2.0 (format %u, this version "
-                         "supports %d) and cannot be upgraded: run that build, or use another "
-                         "data directory",
+                         "%s was written by a newer Shoal (format %u, this version supports %d). "
+                         "Nothing was changed. Run that version or a newer one",
                          state_path, format, DISK_FORMAT);
+    if (format < DISK_FORMAT)
+        return error_set(
+            error, ERROR_UNSUPPORTED,
+            "%s was written by an older Shoal (format %u, this version supports %d) and cannot be "
+            "upgraded. Nothing was changed. Run that version again, or make an off-site backup "
+            "with it and restore that into a new cluster (docs/how-to/upgrade.md)",
+            state_path, format, DISK_FORMAT);
     return 0;
 }
 

@@ -22,6 +22,7 @@
 
 struct walk {
     const char *path;
+    bool is_format_only;
     size_t last_page;
     MDB_txn *txn;
     struct error *error;
@@ -97,6 +98,8 @@ static int walk_tables(const struct walk *walk)
         return record_corrupt(walk->path, "it has no format record", walk->error);
     if (format_check(walk->path, record, walk->error) != 0)
         return -1;
+    if (walk->is_format_only)
+        return 0;
     if (walk_table(walk, 0, FREE_LIST) != 0)
         return -1;
     for (int table = 0; table < DISK_TABLES_COUNT; table++) {
@@ -117,9 +120,9 @@ static void on_lmdb_assert(MDB_env *env, const char *what)
     _exit(EXIT_PAGES);
 }
 
-static int walk_file(const char *state_path, struct error *error)
+static int walk_file(const char *state_path, bool is_format_only, struct error *error)
 {
-    struct walk walk = {.path = state_path, .error = error};
+    struct walk walk = {.path = state_path, .is_format_only = is_format_only, .error = error};
     struct stat info;
     if (stat(state_path, &info) != 0)
         return error_set_errno(error, errno, "cannot read %s", state_path);
@@ -146,19 +149,19 @@ static int walk_file(const char *state_path, struct error *error)
 }
 
 /* Runs the verification and exits, without any cleanup. */
-static _Noreturn void child(const char *state_path, int report_fd)
+static _Noreturn void child(const char *state_path, bool is_format_only, int report_fd)
 {
     static const int fatal[] = {SIGBUS, SIGSEGV, SIGABRT, SIGFPE, SIGILL};
     for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++)
         (void)signal(fatal[i], SIG_DFL);
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
     struct error error = ERROR_INIT;
-    (void)walk_file(state_path, &error);
+    (void)walk_file(state_path, is_format_only, &error);
     ssize_t written = write(report_fd, &error, sizeof(error));
     _exit(written == (ssize_t)sizeof(error) ? 0 : 1);
 }
 
-int state_verify(const char *state_path, struct error *error)
+static int verify_in_child(const char *state_path, bool is_format_only, struct error *error)
 {
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) != 0)
@@ -171,7 +174,7 @@ int state_verify(const char *state_path, struct error *error)
         return -1;
     }
     if (pid == 0)
-        child(state_path, fds[1]);
+        child(state_path, is_format_only, fds[1]);
     (void)close(fds[1]);
     struct error report = ERROR_INIT;
     bool reported = (size_t)fd_read_full(fds[0], &report, sizeof(report)) == sizeof(report);
@@ -191,5 +194,22 @@ int state_verify(const char *state_path, struct error *error)
     if (report.code == ERROR_NONE)
         return 0;
     *error = report;
+    return -1;
+}
+
+int state_verify(const char *state_path, struct error *error)
+{
+    return verify_in_child(state_path, false, error);
+}
+
+int disk_check_format(const char *directory, struct error *error)
+{
+    char path[PATH_BYTES_MAX];
+    struct error found = ERROR_INIT;
+    (void)snprintf(path, sizeof(path), "%s/%s", directory, STATE_FILE);
+    /* Without the lock, a file that is being written can seem damaged. */
+    if (verify_in_child(path, true, &found) == 0 || found.code != ERROR_UNSUPPORTED)
+        return 0;
+    *error = found;
     return -1;
 }

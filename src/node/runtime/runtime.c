@@ -81,7 +81,6 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     runtime->open_handles++;
     (void)snprintf(runtime->build, sizeof(runtime->build), "%s", link->own_build);
     runtime->is_shim_outdated = strcmp(link->build, link->own_build) != 0;
-    runtime->shim_protocol = link->protocol;
     if (runtime->is_shim_outdated)
         report_other_build(runtime);
     ingress_proxy_send_config(runtime);
@@ -90,16 +89,6 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
 bool runtime_has_outdated_shim(const struct runtime *runtime)
 {
     return runtime->client != NULL && runtime->is_shim_outdated;
-}
-
-bool runtime_can_run_hooks(const struct runtime *runtime)
-{
-    return runtime->client == NULL || runtime->shim_protocol >= SHIM_PROTOCOL_HOOKS;
-}
-
-bool runtime_can_confine(const struct runtime *runtime)
-{
-    return runtime->client == NULL || runtime->shim_protocol >= SHIM_PROTOCOL_CONFINES;
 }
 
 /* ---- Opening */

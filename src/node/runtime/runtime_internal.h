@@ -269,9 +269,8 @@ struct runtime {
     struct runtime_ingress_proxy ingress_proxy; /* Valid if `ingress_proxy_wanted` is set. */
     bool ingress_proxy_wanted;
     struct deadline ingress_proxy_retry;
-    char build[32];         /* Build ID of `shim_exe`; "" until a shim is connected. */
-    bool is_shim_outdated;  /* Valid with `client`. */
-    uint32_t shim_protocol; /* That of the last shim that was connected. */
+    char build[32];        /* Build ID of `shim_exe`; "" until a shim is connected. */
+    bool is_shim_outdated; /* Valid with `client`. */
     bool groups_used;
     bool warm; /* The default seccomp filter is compiled or queued. */
 };

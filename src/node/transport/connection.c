@@ -88,24 +88,34 @@ void connection_fail_soon(struct connection *connection, int errnum, const char 
     (void)uv_timer_start(&connection->timer, on_fail_timer, 0, 0);
 }
 
+static void report_handshake(const struct connection *connection, enum seal_verdict verdict)
+{
+    const struct net_callbacks *callbacks = &connection->net->callbacks;
+    const struct seal_peer *peer = &connection->handshake->peer;
+    if (verdict == SEAL_UNKNOWN_KEY && callbacks->on_unknown_key != NULL)
+        callbacks->on_unknown_key(callbacks->context, &connection->address, 0, peer->key_id);
+    else if (verdict == SEAL_BAD_VERSION && peer->version != 0 && !peer->is_client &&
+             callbacks->on_incompatible_peer != NULL)
+        callbacks->on_incompatible_peer(callbacks->context, &connection->address,
+                                        peer->version < SEAL_HANDSHAKE_VERSION);
+}
+
 void connection_reject(struct connection *connection, enum seal_verdict verdict)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
-    const struct net *net = connection->net;
     connection->net->stats.streams_rejected[verdict]++;
-    if (verdict == SEAL_UNKNOWN_KEY && connection->handshake != NULL &&
-        net->callbacks.on_unknown_key != NULL)
-        net->callbacks.on_unknown_key(net->callbacks.context, &connection->address, 0,
-                                      connection->handshake->peer.key_id);
+    if (connection->handshake != NULL)
+        report_handshake(connection, verdict);
     (void)address_format(&connection->address, text);
     if (verdict == SEAL_WRONG_PEER)
         (void)error_set(&error, ERROR_UNAVAILABLE, "%s is no longer node %016" PRIx64, text,
                         connection->expected_id);
     else if (verdict == SEAL_BAD_VERSION)
         (void)error_set(&error, ERROR_DENIED,
-                        "%s is not Shoal, or runs an incompatible version (%s)", text,
-                        seal_verdict_name(verdict));
+                        "%s is not Shoal, or runs an incompatible version; check the address, and "
+                        "install the same version on both sides",
+                        text);
     else if (verdict == SEAL_OWN_PACKET)
         (void)error_set(&error, ERROR_INVALID, "%s is this node's own address", text);
     else

@@ -17,7 +17,7 @@
 #define CHECKED "\"annotations\":{\"shoal.dev/image-health-check\":\"true\"},"
 #define COMPOSE "\"labels\":{\"shoal.dev/compose-project\":\"shop\"},"
 
-static struct compose_task task = {.data_dir = "/data-dir", .can_complete = true};
+static struct compose_task task = {.data_dir = "/data-dir"};
 static const char *claim_data = "\"/data-dir/volumes/a/data\""; /* Of the PVC "c", as JSON. */
 static struct error failure; /* Of the last `compose_settings_apply`. */
 
@@ -103,11 +103,10 @@ START_TEST(only_unmounted_volumes_of_compose_services_cause_a_warning)
 }
 END_TEST
 
-START_TEST(a_pod_may_complete_once_all_nodes_support_it)
+START_TEST(a_pod_may_complete_on_request)
 {
-    task.can_complete = _i != 1;
     struct podspec *podspec = translate(
-        _i < 2 ? POD("\"annotations\":{\"shoal.dev/may-complete\":\"true\"},") : POD(""), "");
+        _i == 0 ? POD("\"annotations\":{\"shoal.dev/may-complete\":\"true\"},") : POD(""), "");
     ck_assert_int_eq(podspec->pod.restart_policy,
                      _i == 0 ? RUNTIME_RESTART_ON_FAILURE : RUNTIME_RESTART_ALWAYS);
     podspec_free(podspec);
@@ -232,7 +231,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_health_check_becomes_a_probe, 0,
                         sizeof(checks) / sizeof(checks[0]));
     tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
-    tcase_add_loop_test(tcase, a_pod_may_complete_once_all_nodes_support_it, 0, 3);
+    tcase_add_loop_test(tcase, a_pod_may_complete_on_request, 0, 2);
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
     tcase_add_test(tcase, a_high_ulimit_requires_a_capability);
     tcase_add_test(tcase, only_marked_host_paths_become_devices);

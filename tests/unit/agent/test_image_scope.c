@@ -65,10 +65,10 @@ START_TEST(a_private_image_is_limited_to_namespaces_that_pulled_it)
     /* The registry serves the image to a pod that has no pull secrets. */
     ck_assert_int_eq(image_scope_grant(dir, &image, "", &error), 0);
     ck_assert(image_scope_is_granted(dir, &image, "shop2/a"));
-    /* NAME@DIGEST works only for the repositories that have served the image, once any is known. */
+    /* NAME@DIGEST works only for the repositories that have served the image. */
     const struct image_reference approved = {.name = "approved.example/app",
                                              .digest = "sha256:" HEX64};
-    ck_assert(image_scope_is_usable(dir, &image, &approved, ""));
+    ck_assert(!image_scope_is_usable(dir, &image, &approved, ""));
     ck_assert_int_eq(image_scope_add_origin(dir, &image, "approved.example/app2", &error), 0);
     ck_assert(!image_scope_is_usable(dir, &image, &approved, ""));
     ck_assert_int_eq(image_scope_add_origin(dir, &image, approved.name, &error), 0);

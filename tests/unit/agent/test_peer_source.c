@@ -96,12 +96,11 @@ static const struct {
     const char *response;
     bool proves;
 } responses[] = {
-    {OK API_BLOB_PROVEN_HEADER ": 1\r\n\r\n{     }", true},
-    {OK "\r\n" BLOB, false}, /* 0.2.0 ignores the question, and sends the blob. */
+    {OK "\r\n{     }", true},
     {"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", false},
 };
 
-START_TEST(only_a_peer_that_understands_the_question_proves_a_blob)
+START_TEST(only_a_peer_that_has_a_proof_proves_a_blob)
 {
     struct peers *peers = peers_of("evil.example/web", "shop/login");
     const struct image_source *source = peers_source(peers);
@@ -147,7 +146,7 @@ int main(void)
     Suite *suite = suite_create("agent/peer_source");
     TCase *tcase = tcase_create("peer_source");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, only_a_peer_that_understands_the_question_proves_a_blob, 0,
+    tcase_add_loop_test(tcase, only_a_peer_that_has_a_proof_proves_a_blob, 0,
                         sizeof(responses) / sizeof(responses[0]));
     tcase_add_test(tcase, a_blob_from_a_peer_counts_as_relayed);
     tcase_add_test(tcase, an_origin_is_a_registry_and_the_namespace_of_the_secrets);

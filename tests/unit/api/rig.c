@@ -886,24 +886,6 @@ void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload)
     rig_event(rig, &event);
 }
 
-void rig_backdate(struct rig *rig, const char *key)
-{
-    struct core_object stored;
-    buf_auto_t payload = BUF_INIT;
-    ASSERT(core_object(rig->core, key, &stored));
-    struct wire_object object = {.key = {(const uint8_t *)key, strlen(key)},
-                                 .version = {.hlc = stored.version.hlc + 1, .node = 0x77},
-                                 .has_parent = true,
-                                 .parent = stored.version,
-                                 .precedence = UINT64_C(1) << 62,
-                                 .generation = stored.generation,
-                                 .created_wall_ms = stored.created_wall_ms,
-                                 .body = stored.body};
-    memcpy(object.uid, stored.uid, sizeof(object.uid));
-    wire_put_object(&payload, &object);
-    rig_datagram(rig, 0x77, (struct bytes){payload.data, payload.size_bytes});
-}
-
 /* ---- connections */
 
 static void transport_write(void *context, struct bytes data)

@@ -138,8 +138,6 @@ bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t finge
 void rig_taint(struct rig *rig, bool present);
 /* Writes an object directly to the core, bypassing the API. */
 void rig_store(struct rig *rig, const char *key, const char *body);
-/* Replaces an object with the same one as version 0.2.0 writes it, without a schema. */
-void rig_backdate(struct rig *rig, const char *key);
 
 void rig_event(struct rig *rig, const struct event *event);
 

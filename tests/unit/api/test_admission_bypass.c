@@ -517,12 +517,12 @@ static void grant(const char *rule)
 
 static const struct {
     const char *workload;
-    bool is_privilege, needs_new_agents;
+    bool is_privilege;
 } settings[] = {
-    {ANNOTATED("", DEVICE), true, true},
-    {ANNOTATED("", SYSCTL("net.core.somaxconn")), true, true},
-    {ANNOTATED("", SYSCTL("net.ipv4.tcp_syncookies")), false, false},
-    {ANNOTATED("'shoal.dev/expand-templates':'true'", SMALL), false, true},
+    {ANNOTATED("", DEVICE), true},
+    {ANNOTATED("", SYSCTL("net.core.somaxconn")), true},
+    {ANNOTATED("", SYSCTL("net.ipv4.tcp_syncookies")), false},
+    {ANNOTATED("'shoal.dev/expand-templates':'true'", SMALL), false},
 };
 #define SETTINGS_COUNT ((int)(sizeof(settings) / sizeof(settings[0])))
 
@@ -542,21 +542,6 @@ START_TEST(a_setting_is_admitted_like_its_equivalent)
     send_as(NULL, "PATCH", "/api/v1/namespaces/default",
             "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':'baseline'}}}", 200);
     send_as(NULL, "POST", DEPLOYMENTS, settings[_i].workload, is_privilege ? 403 : 201);
-}
-END_TEST
-
-START_TEST(a_setting_waits_for_the_upgrade)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
-    send_as(NULL, "POST", DEPLOYMENTS "?dryRun=All", settings[_i].workload,
-            settings[_i].needs_new_agents ? 422 : 201);
 }
 END_TEST
 
@@ -1124,7 +1109,6 @@ int main(void)
     tcase_add_test(tcase, a_foreign_owner_does_not_hide_the_controller_of_a_pod);
     tcase_add_loop_test(tcase, nobody_changes_the_service_of_the_api, 0, 3);
     tcase_add_loop_test(tcase, a_setting_is_admitted_like_its_equivalent, 0, SETTINGS_COUNT);
-    tcase_add_loop_test(tcase, a_setting_waits_for_the_upgrade, 0, SETTINGS_COUNT);
     tcase_add_test(tcase, the_grant_of_a_host_path_does_not_open_its_devices);
     tcase_add_test(tcase, the_grant_of_a_host_path_does_not_open_a_pod_with_devices);
     suite_add_tcase(suite, tcase);

@@ -1,5 +1,4 @@
-/* Tests which Ingresses with an auth-url the API accepts, and the problems that it reports. Also
- * tests the other feature of Ingresses that needs every node to be upgraded. */
+/* Tests which Ingresses with an auth-url the API accepts, and the problems that it reports. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +8,6 @@
 #include "client.h"
 
 #define INGRESSES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
-#define ISSUERS   "/apis/shoal.dev/v1/acmeissuers"
 #define PROBLEMS  "/shoal/v1/problems"
 
 static struct rig rig;
@@ -71,27 +69,6 @@ START_TEST(a_missing_server_is_reported)
 }
 END_TEST
 
-START_TEST(auth_url_and_dns01_wait_until_all_nodes_are_upgraded)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
-    write_ingress("POST", INGRESSES, "https://$host/auth", 422);
-    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
-    expect("POST", ISSUERS "?dryRun=All", "{\"metadata\":{\"name\":\"a\"}}", 201);
-    expect("POST", ISSUERS,
-           "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"dns01\":{\"domains\":[{\"name\":\"a\"}],"
-           "\"httpreq\":{\"endpoint\":\"https://a\"}}}}",
-           422);
-    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("api/auth_url");
@@ -99,7 +76,6 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_service_of_another_namespace_must_consent);
     tcase_add_test(tcase, a_missing_server_is_reported);
-    tcase_add_test(tcase, auth_url_and_dns01_wait_until_all_nodes_are_upgraded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

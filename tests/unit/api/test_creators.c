@@ -162,7 +162,7 @@ START_TEST(a_credential_that_arrives_late_is_still_bound)
 }
 END_TEST
 
-START_TEST(a_credential_of_the_previous_release_works_and_is_a_creator)
+START_TEST(a_credential_without_ids_works_and_is_a_creator)
 {
     buf_auto_t body = BUF_INIT;
     copy_credential("bob", &body);
@@ -282,7 +282,7 @@ int main(void)
                         STEPS_COUNT * STEPS_COUNT);
     tcase_add_loop_test(tcase, no_token_survives_its_namespace, 0, 2 * (STEPS_COUNT - 1));
     tcase_add_loop_test(tcase, a_credential_that_arrives_late_is_still_bound, 0, 2);
-    tcase_add_loop_test(tcase, a_credential_of_the_previous_release_works_and_is_a_creator, 0, 2);
+    tcase_add_loop_test(tcase, a_credential_without_ids_works_and_is_a_creator, 0, 2);
     tcase_add_test(tcase, a_revocation_reports_and_closes_what_depends_on_it);
     tcase_add_test(tcase, a_forwarded_request_keeps_its_creators);
     tcase_add_test(tcase, a_chain_cannot_outgrow_its_record);

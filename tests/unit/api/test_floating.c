@@ -159,18 +159,6 @@ START_TEST(a_draining_node_is_unhealthy_but_holds_as_a_last_resort)
 }
 END_TEST
 
-static void add_old_node(void)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
-}
-
 #define SOURCES(list)     "\"loadBalancerSourceRanges\":[" list "],"
 #define OLD_SOURCES(text) "\"annotations\":{\"" MODEL_ANNOTATION_SOURCE_RANGES "\":\"" text "\"},"
 
@@ -183,7 +171,7 @@ static void expect_sources(const char *body, int count)
     ck_assert_int_eq(spec->restricts_sources ? (int)spec->sources_count : -1, count);
 }
 
-START_TEST(source_ranges_are_validated_and_fail_closed)
+START_TEST(source_ranges_are_validated)
 {
     expect("POST", SERVICES, SERVICE("a", "", SOURCES("\"10.0.0.1\"")), 422, "must be a CIDR");
     expect("POST", SERVICES, SERVICE("a", OLD_SOURCES("10.0.0.0/8,"), ""), 422, "must be a CIDR");
@@ -198,14 +186,6 @@ START_TEST(source_ranges_are_validated_and_fail_closed)
     expect_sources(SERVICE("a", OLD_SOURCES("0.0.0.0/0"), SOURCES("\"10.0.0.0/8\"")), 1);
     expect_sources(SERVICE("a", OLD_SOURCES(" "), ""), -1);
     expect_sources(SERVICE("a", OLD_SOURCES("10.0.0.0/8, 192.0.2.1/32"), ""), 2);
-    rig_backdate(&rig, "services/default/a");
-    add_old_node();
-    expect("PUT", SERVICES "/a?dryRun=All",
-           SERVICE("a", OLD_SOURCES("10.0.0.0/8, 192.0.2.1/32"), ""), 200, "OlderAgent");
-    expect("PUT", SERVICES "/a?dryRun=All", SERVICE("a", OLD_SOURCES("10.0.0.0/8"), ""), 422,
-           "finish the upgrade");
-    expect("POST", SERVICES, SERVICE("b", "", SOURCES("\"10.0.0.0/8\"")), 422,
-           "finish the upgrade");
 }
 END_TEST
 
@@ -258,12 +238,6 @@ START_TEST(services_of_one_namespace_share_an_address)
     expect("PUT", SERVICES "/b", SHARING("b", KEY, 3), 200, HAS(8));
     expect("PUT", SERVICES "/b", SHARING("b", "\"shoal.dev/floating-address\":\"auto\"", 2), 200,
            HAS(10));
-    rig_backdate(&rig, "services/default/a");
-    rig_backdate(&rig, "services/kube-public/a");
-    add_old_node();
-    expect("POST", SERVICES, SHARING("c", KEY "," METALLB("192.0.2.8"), 3), 422, "newer agent");
-    expect("PUT", SERVICES "/a?dryRun=All", SHARING("a", KEY "," METALLB("192.0.2.8"), 2), 200,
-           HAS(8));
 }
 END_TEST
 
@@ -416,7 +390,7 @@ int main(void)
     tcase_add_test(tcase, an_allocated_address_is_stable);
     tcase_add_test(tcase, conditions_explain_an_address_without_a_holder);
     tcase_add_test(tcase, a_draining_node_is_unhealthy_but_holds_as_a_last_resort);
-    tcase_add_test(tcase, source_ranges_are_validated_and_fail_closed);
+    tcase_add_test(tcase, source_ranges_are_validated);
     tcase_add_test(tcase, annotations_request_an_address);
     tcase_add_test(tcase, services_of_one_namespace_share_an_address);
     tcase_add_test(tcase, the_deletion_of_a_class_moves_no_host);

@@ -129,26 +129,6 @@ START_TEST(an_inconsistent_status_is_rejected)
 }
 END_TEST
 
-START_TEST(both_fields_wait_until_all_nodes_are_upgraded)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = bytes_of_string("old"),
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
-    write_job("POST", EXTERNAL, 422);
-    write_job("POST", RULE("succeededCount: 1"), 422);
-    request("POST", "/apis/batch/v1/namespaces/default/cronjobs",
-            "{metadata: {name: a}, spec: {schedule: '* * * * *', jobTemplate: {spec: {" EXTERNAL
-            ", " TEMPLATE "}}}}",
-            422);
-    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("api/jobs");
@@ -158,7 +138,6 @@ int main(void)
     tcase_add_test(tcase, both_fields_are_immutable);
     tcase_add_test(tcase, another_controller_runs_the_job_and_writes_its_status);
     tcase_add_test(tcase, an_inconsistent_status_is_rejected);
-    tcase_add_test(tcase, both_fields_wait_until_all_nodes_are_upgraded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

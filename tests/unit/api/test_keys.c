@@ -93,15 +93,6 @@ END_TEST
 #define ACCOUNT_TOKEN "/api/v1/namespaces/default/serviceaccounts/default/token"
 #define TOKEN_BYTES   2048
 
-/* As version 0.2.0 signs it with the rig's authority key. */
-static const char symmetric_token[] =
-    "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJhdWQiOlsiaHR0cHM6Ly9rdWJlcm5ldGVzLmRlZmF1bHQuc3Z"
-    "jLmNsdXN0ZXIubG9jYWwiXSwiZXhwIjo0MDAwMDAwMDAwLCJpYXQiOjEsImlzcyI6Imh0dHBzOi8va3ViZXJuZXR"
-    "lcy5kZWZhdWx0LnN2Yy5jbHVzdGVyLmxvY2FsIiwia3ViZXJuZXRlcy5pbyI6eyJuYW1lc3BhY2UiOiJkZWZhdWx"
-    "0Iiwic2VydmljZWFjY291bnQiOnsibmFtZSI6ImRlZmF1bHQiLCJ1aWQiOiJiM2ViMzRkNC03OWRmLTY2MzUtMWM"
-    "zNS1mM2ZkNWUzNTRjMzkifX0sIm5iZiI6MSwic3ViIjoic3lzdGVtOnNlcnZpY2VhY2NvdW50OmRlZmF1bHQ6ZGV"
-    "mYXVsdCJ9.UwIZ6VySqcvB3MAHe7RlMtXExWRoDj-hoNxick6OQkE";
-
 static void issue(const char *body, char ret_token[static TOKEN_BYTES])
 {
     again("POST", ACCOUNT_TOKEN, body, 201);
@@ -193,14 +184,12 @@ START_TEST(old_tokens_are_valid_until_their_key_is_retired)
     begin_overlap();
     issue("{}", new);
     ck_assert_int_eq(status_with(old), 200);
-    ck_assert_int_eq(status_with(symmetric_token), 200);
     ck_assert_int_eq(status_with(new), 200);
     ck_assert_str_eq(verified_issuer(old), TOKEN_ISSUER);
     again("GET", "/shoal/v1/problems", NULL, 200);
     ck_assert_ptr_nonnull(strstr(response.text, "RotationUnfinished"));
     again("POST", KEYS, "{\"action\":\"retire\"}", 200);
     ck_assert_int_eq(status_with(old), 401);
-    ck_assert_int_eq(status_with(symmetric_token), 401);
     ck_assert_int_eq(status_with(new), 200);
     ck_assert_str_eq(verified_issuer(old), "");
     ck_assert_str_eq(verified_issuer(new), TOKEN_ISSUER);
@@ -300,7 +289,8 @@ static void expect_clients(const char *expected)
 START_TEST(the_clients_of_the_old_keys_are_listed)
 {
     static const char secrets[] = "/api/v1/namespaces/default/secrets";
-    char token[TOKEN_BYTES];
+    char token[TOKEN_BYTES], unbound[TOKEN_BYTES];
+    issue("{}", unbound);
     again("POST", "/shoal/v1/access", "{\"name\":\"ann\",\"role\":\"view\"}", 200);
     again("POST", secrets, TOKEN_SECRET("ci"), 201);
     again("POST", PODS,
@@ -314,7 +304,7 @@ START_TEST(the_clients_of_the_old_keys_are_listed)
     again("POST", "/shoal/v1/access", "{\"name\":\"bob\",\"role\":\"view\"}", 200);
     again("POST", secrets, TOKEN_SECRET("later"), 201);
     expect_clients("Credential ann 1 of;Secret ci hold;");
-    ck_assert(status_with(token) == 200 && status_with(symmetric_token) == 200);
+    ck_assert(status_with(token) == 200 && status_with(unbound) == 200);
     expect_clients("Credential ann 1 of;Secret ci hold;Pod web used;ServiceAccount default used;");
     issue(OF_POD, token);
     ck_assert_int_eq(status_with(token), 200);

@@ -494,22 +494,6 @@ START_TEST(invalid_settings_are_rejected)
 }
 END_TEST
 
-START_TEST(a_provider_waits_until_all_nodes_are_upgraded)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    rig_backdate(&rig, "providers.shoal.dev//oidc");
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
-    configure("{}", 422);
-    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("api/oidc");
@@ -534,7 +518,6 @@ int main(void)
     tcase_add_test(tcase, a_borrowed_account_is_not_a_trusted_operator);
     tcase_add_test(tcase, a_failing_fetch_is_a_problem);
     tcase_add_test(tcase, a_backup_restores_the_provider_once_and_its_revocations);
-    tcase_add_test(tcase, a_provider_waits_until_all_nodes_are_upgraded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -299,39 +299,14 @@ START_TEST(a_namespace_can_require_user_namespaces)
 }
 END_TEST
 
-static void add_old_node(void)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
-}
-
 #define COPYING_POD(name)                                                                          \
     "{metadata: {name: " name ", annotations: {shoal.dev/copy-files: \"%s\"}}, spec: "             \
     "{containers: [{name: main, image: web}]}}"
 
-START_TEST(files_are_not_copied_while_a_node_would_ignore_them)
+START_TEST(the_files_to_copy_are_validated)
 {
     call("POST", CORE "/pods", 422, COPYING_POD("p"), "[]");
     call("POST", CORE "/pods", 201, COPYING_POD("p"), "{}");
-    rig_backdate(&rig, "pods/default/p");
-    add_old_node();
-    call("PATCH", CORE "/pods/p?dryRun=All", 200, "%s", "{'metadata':{'labels':{'a':'b'}}}");
-    call("POST", CORE "/pods?dryRun=All", 422, COPYING_POD("q"), "{}");
-    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
-}
-END_TEST
-
-START_TEST(user_namespaces_cannot_be_required_while_a_node_would_ignore_it)
-{
-    add_old_node();
-    call("PATCH", CORE, 422, USER_NAMESPACES, "required");
-    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
 }
 END_TEST
 
@@ -689,8 +664,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_gated_pod_waits_and_changes_only_as_a_pod_may, 0, 2);
     tcase_add_test(tcase, an_editor_cannot_choose_the_image_of_a_privileged_gated_pod);
     tcase_add_test(tcase, a_namespace_can_require_user_namespaces);
-    tcase_add_test(tcase, files_are_not_copied_while_a_node_would_ignore_them);
-    tcase_add_test(tcase, user_namespaces_cannot_be_required_while_a_node_would_ignore_it);
+    tcase_add_test(tcase, the_files_to_copy_are_validated);
     tcase_add_test(tcase, no_client_writes_a_record);
     tcase_add_test(tcase, a_record_admits_no_other_template_with_its_hash);
     tcase_add_test(tcase, a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash);

@@ -287,23 +287,6 @@ START_TEST(a_quota_counts_huge_pages_in_bytes)
 }
 END_TEST
 
-START_TEST(huge_pages_wait_until_all_nodes_are_upgraded)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, (struct bytes){payload.data, payload.size_bytes});
-    again("POST", PODS_URL, POD("a", PAGES), 422);
-    expect_text("finish the upgrade");
-    again("POST", QUOTAS, QUOTA("\"hard\":{\"requests.hugepages-2Mi\":\"6Mi\"}"), 422);
-    again("POST", PODS_URL "?dryRun=All", POD("hugepages-setup", ""), 201);
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("api/quotas");
@@ -322,7 +305,6 @@ int main(void)
     tcase_add_test(c, a_namespace_cannot_use_up_the_node_ports);
     tcase_add_test(c, an_oversized_namespace_accepts_only_deletions);
     tcase_add_test(c, a_quota_counts_huge_pages_in_bytes);
-    tcase_add_test(c, huge_pages_wait_until_all_nodes_are_upgraded);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

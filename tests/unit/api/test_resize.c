@@ -315,32 +315,6 @@ START_TEST(pod_level_resources_count_instead_of_those_of_containers)
 }
 END_TEST
 
-START_TEST(the_fields_wait_until_all_nodes_are_upgraded)
-{
-    static const char *const pods[] = {
-        POD("x", "'resources':{" CPU("1") "}," MAIN("")),
-        POD("x", "'securityContext':{'supplementalGroupsPolicy':'Strict'}," MAIN("")),
-        POD("x", "'securityContext':{'appArmorProfile':{'type':'RuntimeDefault'}}," MAIN("")),
-        "{'metadata':{'name':'x','annotations':{'container.apparmor.security.beta.kubernetes.io/"
-        "main':'runtime/default'}},'spec':{" MAIN("") "}}",
-    };
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 12};
-    create(owners[0].url, owners[0].body);
-    wire_put_member(&payload, &old);
-    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
-    if (_i < 4)
-        request("POST", PODS, pods[_i], 422);
-    else
-        request("PATCH", resize_url, TO("3"), 422);
-    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("resize");
@@ -357,7 +331,6 @@ int main(void)
     tcase_add_loop_test(tcase, only_cpu_and_memory_change, 0, 2);
     tcase_add_test(tcase, a_new_image_keeps_the_size_and_a_new_pod_does_not);
     tcase_add_test(tcase, pod_level_resources_count_instead_of_those_of_containers);
-    tcase_add_loop_test(tcase, the_fields_wait_until_all_nodes_are_upgraded, 0, 5);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

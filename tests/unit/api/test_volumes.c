@@ -882,13 +882,7 @@ START_TEST(a_volume_that_is_deleted_with_its_claim_stays_deleted)
 }
 END_TEST
 
-static bool has_problem(const char *reason)
-{
-    again("GET", "/shoal/v1/problems", NULL, 200);
-    return field_find(field_at(response.json, "items"), "reason", reason) != NULL;
-}
-
-START_TEST(a_shared_directory_that_is_bound_to_one_node_is_reported)
+START_TEST(a_shared_directory_is_bound_to_no_node)
 {
     again("POST", "/api/v1/persistentvolumes",
           "{\"metadata\":{\"name\":\"disk\"},\"spec\":{\"accessModes\":[\"ReadWriteMany\"],"
@@ -900,13 +894,7 @@ START_TEST(a_shared_directory_that_is_bound_to_one_node_is_reported)
           201);
     again("POST", "/api/v1/namespaces/default/pods", POD, 201);
     pass(5);
-    ck_assert(look()->anywhere && !has_problem("VolumeNotShared"));
-    ck_assert_uint_eq(core_required_schema(rig.core), CORE_SCHEMA);
-    known.anywhere = false;
-    known.revision++;
-    write_known();
-    store_known();
-    ck_assert(has_problem("VolumeNotShared"));
+    ck_assert(look()->anywhere);
 }
 END_TEST
 
@@ -948,7 +936,7 @@ int main(void)
     tcase_add_test(tcase, a_volume_is_deleted_shortly_after_its_claim);
     tcase_add_test(tcase, a_volume_that_is_deleted_with_its_claim_stays_deleted);
     tcase_add_test(tcase, a_volume_that_is_created_again_is_retained);
-    tcase_add_test(tcase, a_shared_directory_that_is_bound_to_one_node_is_reported);
+    tcase_add_test(tcase, a_shared_directory_is_bound_to_no_node);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

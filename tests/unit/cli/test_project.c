@@ -191,19 +191,6 @@ START_TEST(up_needs_its_external_volumes)
 }
 END_TEST
 
-START_TEST(up_needs_an_agent_that_copies_files)
-{
-    const struct fake_exchange script[] = {
-        {.status = 404},
-        {.status = 200,
-         .headers = "Warning: 299 - \"metadata.annotations[shoal.dev/copy-files]: ignored\"\r\n",
-         .body = "{}"}};
-    struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
-    EXPECT_HAS(run.err, "upgrade the cluster first");
-    fake_run_fini(&run);
-}
-END_TEST
-
 #define POD_ON(node) POD_OF("1", node)
 #define POD_OF(uid, node)                                                                          \
     "{\"metadata\":{\"labels\":{\"app\":\"db\",\"shoal.dev/compose-project\":\"shop\"},"           \
@@ -372,7 +359,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
         NOTHING,
         NOTHING,
         {.request = "POST " CORE "pods",
-         .contains = _i == 0 ? "\"readinessGates\"" : "\"compose.shoal.dev/one-off\":\"true\"",
+         .contains = "\"compose.shoal.dev/one-off\":\"true\"",
          .status = 201,
          .body = "{" METADATA "\"tool-run-x\"}}"},
     };
@@ -635,7 +622,6 @@ int main(void)
     tcase_add_loop_test(tests, down_leaves_the_project_of_another_directory_alone, 0,
                         sizeof(origins) / sizeof(origins[0]));
     tcase_add_test(tests, up_asks_before_it_replaces_a_container_that_has_data);
-    tcase_add_test(tests, up_needs_an_agent_that_copies_files);
     tcase_add_test(tests, up_asks_before_a_volume_chooses_the_node_of_a_host_directory);
     tcase_add_test(tests, down_deletes_one_off_pods);
     tcase_add_test(tests, up_needs_its_external_volumes);
@@ -644,7 +630,7 @@ int main(void)
                         sizeof(hosts) / sizeof(hosts[0]));
     tcase_add_loop_test(tests, up_pins_an_image_that_has_changed_and_keeps_the_pin, 0,
                         sizeof(pulls) / sizeof(pulls[0]));
-    tcase_add_loop_test(tests, run_creates_only_a_pod_that_gets_no_traffic, 0, 2);
+    tcase_add_test(tests, run_creates_only_a_pod_that_gets_no_traffic);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
     tcase_add_test(tests, a_repeated_down_keeps_policies_while_pods_terminate);

@@ -277,8 +277,6 @@ START_TEST(checks_run_daily_without_backups)
     back_up_as(&record, 0, MIDNIGHT);
     ck_assert(model_backup_is_unchecked(&record, MIDNIGHT));
     (void)check_sample(MIDNIGHT);
-    if (_i == 1) /* As version 0.2.0 writes it. */
-        record.checked_wall_ms = 0;
     EXPECT_DUE(MIDNIGHT + DAY - 1, MODEL_BACKUP_IDLE);
     EXPECT_DUE(MIDNIGHT + DAY, MODEL_BACKUP_VERIFY);
     ck_assert(!model_backup_is_unchecked(&record, MIDNIGHT + 2 * DAY - 1));
@@ -346,7 +344,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_verification_does_not_hide_a_failed_backup, 0, 2);
     tcase_add_test(tcase, a_record_survives_any_message);
     tcase_add_loop_test(tcase, samples_cover_everything_within_a_week, 0, 2);
-    tcase_add_loop_test(tcase, checks_run_daily_without_backups, 0, 2);
+    tcase_add_test(tcase, checks_run_daily_without_backups);
     tcase_add_test(tcase, damage_causes_one_backup_and_a_full_check);
     tcase_add_test(tcase, a_namespace_runs_one_batch);
     tcase_add_test(tcase, hooks_and_long_batches_leave_capacity);

@@ -93,6 +93,8 @@ struct agent_options {
     bool accepts_minority_writes; /* As in `struct core_config`. */
 };
 
+/* Fails if an incompatible version has written the directory, which may be in use or missing. */
+int agent_check_data_dir(const char *data_dir, struct error *error);
 /* Runs the agent. Returns 0 after a clean shutdown, or -1 if it cannot start or continue. */
 int agent_run(const struct agent_options *options, struct error *error);
 /* Returns the prefix that gives the next line on stderr the priority of an error, or "" if stderr

@@ -1,5 +1,5 @@
 /* The keys that sign service account tokens. Each derives from an authority key, so every node can
- * issue and verify tokens. They are signed with ES256, or with HS256 as in version 0.2.0. */
+ * issue and verify tokens. They are signed with ES256. */
 #ifndef SHOAL_API_TOKEN_KEYS_H
 #define SHOAL_API_TOKEN_KEYS_H
 
@@ -19,8 +19,6 @@ json_t *token_keys_publish(const struct token_keys *keys);
  * the same claims and key. `previous` may be "". */
 void token_sign(struct token_keys *keys, const json_t *payload, const char *previous,
                 struct buf *text);
-/* Appends a token that version 0.2.0 accepts. Equal claims produce equal tokens. */
-void token_sign_symmetric(const struct token_keys *keys, const json_t *payload, struct buf *text);
 /* Verifies the signature and returns the payload as a new reference, or NULL if none of the keys
  * signed the token. Does not check the claims. `ret_is_old` is true unless the key still signs. */
 json_t *token_open(struct token_keys *keys, const char *text, bool *ret_is_old);

@@ -16,7 +16,7 @@
 #define POD_CAPS_MAX               64 /* Maximum entries in `capabilities.add`, and in `capabilities.drop`. */
 #define POD_HEADERS_MAX            64   /* Maximum headers per HTTP probe. */
 #define POD_GRPC_SERVICE_BYTES_MAX 1024 /* The service name in a gRPC probe. */
-#define POD_SYSCTLS_MAX            16   /* A shim of version 0.2.0 accepts no more. */
+#define POD_SYSCTLS_MAX            16
 /* Maximum image pull secrets. Their names must fit in one request between nodes. */
 #define POD_PULL_SECRETS_MAX 16
 /* The name of an AppArmor profile. The kernel reads at most a page from /proc/PID/attr/exec. */

@@ -300,9 +300,6 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
         memcpy(scheduled.uid, view->object->uid, sizeof(scheduled.uid));
         read_progress(&scheduled);
         run_outcomes_read(view, &scheduled.outcomes);
-        /* The record lacks the successes from before an upgrade. */
-        if (scheduled.outcomes.succeeded_wall_ms < scheduled.succeeded_wall_ms)
-            scheduled.outcomes.succeeded_wall_ms = scheduled.succeeded_wall_ms;
         find_runs(&scheduled, writer);
         uint64_t minute = json_is_true(json_object_get(spec, "suspend"))
                               ? 0

@@ -15,7 +15,7 @@
 #define PERIOD_MINUTES_MAX (400 * 24 * 60)
 /* The time that a run gets to start, in addition to its expected duration. */
 #define OVERDUE_GRACE_MS 60000
-/* A Job waits at most this long for its CronJob, whose coordinator may run 0.2.0. */
+/* A Job waits at most this long for its CronJob, whose coordinator may be unreachable. */
 #define OUTCOME_WAIT_MS_MAX 10000
 /* Covers the hold time of JobFailed, and a change of the node that sends alerts. */
 #define ALERT_WAIT_MS 60000

@@ -187,7 +187,7 @@ static bool is_for_driver(const struct store_object *pvc, const struct store_obj
                          : model_provisioner_is_external(driver);
 }
 
-/* Version 0.2.0 gave directories to the PVCs of any class. Their copies are like them. */
+/* A PVC of any class may have a directory, as in a backup of 0.2.0. Its copies are like it. */
 bool control_may_clone_locally(const struct store *store, const char *claim_key,
                                const char *source_key)
 {
@@ -242,17 +242,12 @@ bool pv_is_on_node(const struct store_object *object, const struct wire_member *
     return is_at;
 }
 
-void pv_set_sharing(const struct control_view *view, const struct store_object *pv,
-                    const struct store_object *pvc, struct model_binding *binding)
+void pv_set_sharing(const struct store_object *pv, const struct store_object *pvc,
+                    struct model_binding *binding)
 {
     struct model_pv decoded;
     if (model_pv_decode(pv->body, &decoded) &&
-        model_pv_is_shared(&decoded, model_claim_modes(pvc->body))) {
-        const bool is_directory = !decoded.is_remote && !decoded.is_external;
-        /* Version 0.2.0 checks the node affinity of only one of a pod's shared volumes, so it could
-         * mount a directory on a node that has other files there. */
-        binding->anywhere = !is_directory || view->all_know_classes(view->context);
-        binding->is_directory = is_directory && binding->anywhere;
-    }
+        model_pv_is_shared(&decoded, model_claim_modes(pvc->body)))
+        binding->anywhere = true;
     model_pv_fini(&decoded);
 }

@@ -44,8 +44,8 @@ const struct store_object *pv_binding_or_reservation(const struct store *store,
 /* Returns true if the PVC has only a reservation, and its volume is no longer meant for it. */
 bool pv_reservation_has_lapsed(const struct store *store, const struct store_object *pvc);
 /* Records in a new binding whether the PVC's pods may use the volume on several nodes. */
-void pv_set_sharing(const struct control_view *view, const struct store_object *pv,
-                    const struct store_object *pvc, struct model_binding *binding);
+void pv_set_sharing(const struct store_object *pv, const struct store_object *pvc,
+                    struct model_binding *binding);
 /* Returns true if `object`, a PersistentVolume or a StorageClass, allows volumes on `member`. */
 bool pv_is_on_node(const struct store_object *object, const struct wire_member *member);
 

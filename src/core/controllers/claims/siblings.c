@@ -7,12 +7,10 @@
 #include "model/kind.h"
 
 /* Returns the value without its quotes. No valid name needs escaping. */
-static struct bytes placement_annotation(const struct control_view *view,
-                                         const struct store_object *pvc, const char *name)
+static struct bytes placement_annotation(const struct store_object *pvc, const char *name)
 {
     const struct bytes value = slice_annotation(pvc->body, name);
-    if (value.size_bytes < 2 || view->all_know_groups == NULL ||
-        !view->all_know_groups(view->context))
+    if (value.size_bytes < 2)
         return (struct bytes){.size_bytes = 0};
     return (struct bytes){value.data + 1, value.size_bytes - 2};
 }
@@ -33,7 +31,7 @@ static const struct store_object *sibling_named(const struct store *store,
 void siblings_find(const struct control_view *view, const struct store_object *pvc,
                    struct siblings *ret_siblings)
 {
-    const struct bytes list = placement_annotation(view, pvc, MODEL_ANNOTATION_VOLUME_GROUP);
+    const struct bytes list = placement_annotation(pvc, MODEL_ANNOTATION_VOLUME_GROUP);
     const struct bytes quoted = slice_annotation(pvc->body, MODEL_ANNOTATION_VOLUME_GROUP);
     ret_siblings->count = ret_siblings->read_bytes = 0;
     for (size_t at = 0;
@@ -55,7 +53,7 @@ void siblings_find(const struct control_view *view, const struct store_object *p
 const struct control_member *siblings_selected_node(const struct control_view *view,
                                                     const struct store_object *pvc)
 {
-    const struct bytes name = placement_annotation(view, pvc, MODEL_ANNOTATION_SELECTED_NODE);
+    const struct bytes name = placement_annotation(pvc, MODEL_ANNOTATION_SELECTED_NODE);
     for (size_t i = 0; i < view->members_count && name.size_bytes > 0; i++)
         if (bytes_equal(view->members[i].record->name, name))
             return &view->members[i];

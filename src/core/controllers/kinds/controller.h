@@ -107,7 +107,7 @@ struct adopted {
 
 /* What this node knows of a gang's attempts, which are numbered from 1 (workload/attempts.c). */
 struct gang_attempts {
-    bool applies; /* False while some node lacks attempts, and ranks restart on their own. */
+    bool applies; /* The workload is a gang. */
     /* The last attempt in which a rank started, the last that a node has ended, and the last whose
      * end is counted in `outcome`. They never decrease. */
     uint32_t begun, ended, counted;

@@ -8,10 +8,9 @@
 /* The pods of a gang reserve their resources until all of them have a node. A gang that is placed
  * only in part releases them after a timeout, so that two such gangs cannot deadlock. The times
  * below count from the start of each round, which all nodes derive from the Job's start time. */
-#define GANG_GATHER_MS    10000 /* Slots are assigned until this time. */
-#define GANG_START_MS_MAX 13000 /* Without attempts, pods may start until this time. */
-#define GANG_HOLD_MS      15000 /* Assignments are released at this time. */
-#define GANG_PAUSE_MS     10000 /* Minimum pause between rounds; jitter can double it. */
+#define GANG_GATHER_MS 10000 /* Slots are assigned until this time. */
+#define GANG_HOLD_MS   15000 /* Assignments are released at this time. */
+#define GANG_PAUSE_MS  10000 /* Minimum pause between rounds; jitter can double it. */
 
 struct gang_round {
     uint64_t at_ms, length_ms;
@@ -42,34 +41,9 @@ static boot_ms_t apply_round(const struct workload_view *workload, struct slot_a
     return workload->now.boot_ms + end_ms - round.at_ms;
 }
 
-/* ---- A gang without attempts is a unit only until it starts. */
-
-static bool has_begun(const struct workload_view *workload)
-{
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_assignments *slot = &workload->slots[i];
-        if (slot->outcome.succeeded ||
-            (slot->best.present && slot->best.state != WIRE_ASSIGNMENT_STATE_INTENT))
-            return true;
-    }
-    return false;
-}
-
-static bool may_start_without_attempts(const struct workload_view *workload)
-{
-    for (uint32_t i = 0; i < workload->slots_count; i++)
-        if (!workload->slots[i].best.present && !workload->slots[i].outcome.succeeded)
-            return false;
-    return has_begun(workload) || round_of(workload).at_ms < GANG_START_MS_MAX;
-}
-
-/* ---- Decisions */
-
 bool gang_may_start(const struct workload_view *workload, boot_ms_t retry_boot_ms)
 {
     const struct gang_attempts *gang = &workload->progress.gang;
-    if (!gang->applies)
-        return may_start_without_attempts(workload);
     if (gang_is_running(gang, workload->now.boot_ms))
         return gang->over_boot_ms == BOOT_MS_NEVER;
     return gang->is_placed && workload->now.boot_ms >= retry_boot_ms;
@@ -80,8 +54,6 @@ boot_ms_t gang_decide(const struct workload_view *workload, boot_ms_t retry_boot
 {
     const struct gang_attempts *gang = &workload->progress.gang;
     const boot_ms_t now_boot_ms = workload->now.boot_ms;
-    if (!gang->applies)
-        return has_begun(workload) ? BOOT_MS_NEVER : apply_round(workload, actions);
     if (gang_is_running(gang, now_boot_ms)) {
         for (uint32_t i = 0; i < workload->slots_count; i++)
             actions[i].fill = SLOT_FILL_WAIT; /* A running attempt takes no new rank. */

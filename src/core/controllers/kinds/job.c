@@ -87,10 +87,9 @@ static uint32_t count_terminating(const struct workload_view *workload)
 static const char *failure_of(const struct workload_view *workload, const struct job_run *run)
 {
     const struct model_job *spec = &workload->spec->run;
-    /* A gang cannot continue without one of its indexes, and a failed attempt counts for each. */
+    /* A failed attempt of a gang counts for each of its indexes. */
     const bool is_gang_spent =
-        spec->gang && (run->failed_indexes > 0 ||
-                       workload->progress.gang.outcome.failures > spec->retries_per_index);
+        spec->gang && workload->progress.gang.outcome.failures > spec->retries_per_index;
     if (workload->progress.given_up)
         return "PodFailurePolicy";
     if (run->failures + workload->pods.restarts > spec->retries || is_gang_spent)

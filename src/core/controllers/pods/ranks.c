@@ -61,7 +61,7 @@ bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_worklo
         if (assignment == NULL || pod_is_finished(pod) ||
             assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
             continue;
-        const uint32_t attempt = attempt_of(assignment->attempt, assignment->state);
+        const uint32_t attempt = assignment->attempt;
         if (attempt == 0 || attempt > last_over)
             continue;
         leave_attempt(ctx, pod, *assignment, (struct rank_end){attempt, gang->has_failed});

@@ -374,7 +374,7 @@ static bool is_settled(const struct control_workload *workload,
 {
     if (workload->controller->per_node || workload->scaling.needs_choice)
         return false;
-    if (workload->has_attempts && run_is_finished(workload))
+    if (workload->is_gang && run_is_finished(workload))
         return true; /* Its finished pods hold no slots. */
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         bool vacant =

@@ -237,7 +237,7 @@ void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot
 bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state)
 {
     if (state == WIRE_ASSIGNMENT_STATE_SUCCEEDED) /* The next attempt runs the rank again. */
-        return workload->has_attempts;
+        return workload->is_gang;
     return state == WIRE_ASSIGNMENT_STATE_FAILED && !workload->controller->failed_keeps_slot;
 }
 

@@ -324,7 +324,7 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
     binding.is_external = driver_of(pv, driver);
     memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
     if (pv != NULL)
-        pv_set_sharing(ctx->view, pv, pvc, &binding);
+        pv_set_sharing(pv, pvc, &binding);
     if (pv != NULL && model_key_parse(pv->key, &key))
         memcpy(binding.volume, key.name, sizeof(binding.volume));
     else

@@ -40,7 +40,7 @@
  * another node. */
 #define NAMESPACE_WAIT_MS 2000
 #define ANNOTATION_MARK   "shoal.dev/delete-when-scaled"
-/* A second annotation, because version 0.2.0 would keep replacing a mark in another format. */
+/* The version of the StatefulSet for which the mark was written. */
 #define ANNOTATION_MARK_VERSION "shoal.dev/delete-when-scaled-version"
 #define HLC_TEXT_BYTES          17
 #define MARK_BYTES              (2 * MODEL_UID_TEXT_BYTES + 21)
@@ -183,7 +183,7 @@ static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_cl
     (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
     const struct control_view *cluster = claim_sync->view->cluster;
     const char *class = model_claim_lacks_class(pvc) ? control_default_class(cluster->store) : NULL;
-    if (class != NULL && cluster->all_know_classes(cluster->context))
+    if (class != NULL)
         (void)json_object_set_new(json_object_get(pvc, "spec"), "storageClassName",
                                   json_string(class));
     return pvc;

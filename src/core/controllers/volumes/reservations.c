@@ -53,7 +53,6 @@ static boot_ms_t reserve_volume(const struct object_view *view, const struct obj
         return view->now.boot_ms + MATCH_AGAIN_MS;
     /* One node decides, because nodes that have seen different volumes choose differently. */
     if (object_coordinator(view->cluster, pvc) != ctx->control->config.node ||
-        !view->cluster->all_know_classes(view->cluster->context) ||
         object_writer_has_missed_objects(writer))
         return again_boot_ms;
     const struct store_object *pv =

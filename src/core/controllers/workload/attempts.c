@@ -18,15 +18,6 @@
 /* How long a gang that was placed keeps its reservations while it lacks a node for some rank. */
 #define KEEP_MS 120000
 
-uint32_t attempt_of(uint32_t joined_attempt, enum wire_assignment_state state)
-{
-    /* Ranks that started before all nodes were upgraded form the first attempt. Those that failed
-     * then are already counted. */
-    const bool has_started =
-        state != WIRE_ASSIGNMENT_STATE_INTENT && state != WIRE_ASSIGNMENT_STATE_FAILED;
-    return joined_attempt == 0 && has_started ? 1 : joined_attempt;
-}
-
 static void advance_attempts(struct control_run *run, uint32_t begun, uint32_t ended)
 {
     struct gang_attempts *gang = &run->progress.gang;
@@ -91,7 +82,7 @@ struct roll_call {
 
 static bool note_attempt(void *context, const struct store_assignment_brief *brief)
 {
-    const uint32_t attempt = attempt_of(brief->attempt, brief->state);
+    const uint32_t attempt = brief->attempt;
     /* A pod joins an attempt only after the one before it is over. */
     const uint32_t ended = (uint32_t)max_u64(brief->ended_attempt, attempt > 0 ? attempt - 1 : 0);
     advance_attempts(context, brief->state != WIRE_ASSIGNMENT_STATE_INTENT ? attempt : 0, ended);
@@ -133,7 +124,7 @@ static bool note_rank(void *context, const struct store_assignment_brief *brief)
         return true;
     struct rank *rank = &call->ranks[brief->ordinal];
     const uint32_t begun = run->progress.gang.begun;
-    const uint32_t attempt = attempt_of(brief->attempt, brief->state);
+    const uint32_t attempt = brief->attempt;
     const bool is_member = begun > 0 && attempt == begun;
     if (brief->ended_attempt == begun && brief->ended_by_failure)
         rank->is_explained = run->progress.gang.has_failed = true;

@@ -15,8 +15,6 @@ struct control_run {
     bool has_succeeded; /* The success was recorded once, so no later attempt can undo it. */
 };
 
-/* Returns the attempt of a pod, or 0 if it has joined none. */
-uint32_t attempt_of(uint32_t joined_attempt, enum wire_assignment_state state);
 /* Merges the "gang" member of a progress object, which may be NULL. Returns false if the object's
  * completed indexes are those of an earlier attempt. */
 bool attempts_merge(struct control_run *run, const json_t *recorded, boot_ms_t now_boot_ms);

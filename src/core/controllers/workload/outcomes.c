@@ -175,8 +175,8 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
     resize(workload->run, workload->slots_count);
     merge_object(&merging, workload);
     workload->run->restarts = 0;
-    workload->run->progress.gang.applies = workload->has_attempts;
-    if (workload->has_attempts) {
+    workload->run->progress.gang.applies = workload->is_gang;
+    if (workload->is_gang) {
         attempts_refresh(view, workload);
         return;
     }
@@ -198,7 +198,7 @@ struct slot_outcome run_outcome(const struct control_workload *workload, uint32_
 bool run_has_ended(const struct control_workload *workload, uint32_t ordinal)
 {
     const struct slot_outcome outcome = run_outcome(workload, ordinal);
-    if (workload->has_attempts)
+    if (workload->is_gang)
         return run_is_finished(workload);
     return outcome.succeeded || outcome.given_up;
 }
@@ -206,7 +206,7 @@ bool run_has_ended(const struct control_workload *workload, uint32_t ordinal)
 bool run_is_latest_attempt(const struct control_workload *workload, uint32_t attempt)
 {
     const struct control_run *run = workload->run;
-    return workload->has_attempts && attempt > 0 &&
+    return workload->is_gang && attempt > 0 &&
            (run == NULL || (attempt >= run->progress.gang.begun && !run->has_succeeded &&
                             !run_is_finished(workload)));
 }

@@ -223,11 +223,6 @@ static void priority_take(struct control *control, const struct store *store,
     control->has_priorities = control->has_priorities || priority.value != 0;
 }
 
-static bool nodes_know_attempts(const struct control_view *view)
-{
-    return view->all_know_attempts != NULL && view->all_know_attempts(view->context);
-}
-
 static void decode_spec(const struct reconcile_context *ctx, struct control_workload *workload,
                         struct bytes body)
 {
@@ -250,10 +245,8 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, body);
     workload->is_gang = workload->spec->run.gang;
-    workload->has_attempts = workload->is_gang && nodes_know_attempts(ctx->view);
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
-                             !workload->has_attempts &&
-                             workload->controller->runs_once(workload->spec);
+                             !workload->is_gang && workload->controller->runs_once(workload->spec);
     unreachable_note_spec(ctx->control, workload);
     leases_note_spec(ctx, workload, body);
     affinity_note_spec(ctx->control, workload, workload->is_mirror ? NULL : workload->spec);
@@ -325,8 +318,7 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
     } else if (!is_known(workload, &object->version) || workload->rescaled) {
         take_version(ctx, workload, object);
     } else if (workload->spec_valid &&
-               (workload->spec == NULL || admission_refresh(ctx, workload, object->body) ||
-                (workload->is_gang && workload->has_attempts != nodes_know_attempts(ctx->view)))) {
+               (workload->spec == NULL || admission_refresh(ctx, workload, object->body))) {
         decode_spec(ctx, workload, object->body);
     }
     store_leave(store);

@@ -12,7 +12,6 @@
 #include "model/load.h"
 #include "model/validation/canonical.h"
 #include "shoal/coordinator.h"
-#include "shoal/features.h"
 
 /* ---- This node's report */
 
@@ -60,7 +59,7 @@ bool core_is_draining(const struct core *core)
 struct holder {
     uint64_t node;
     struct bytes name;
-    bool is_self, serves_api, serves_ingress, serves_gateways, draining;
+    bool is_self, serves_api, serves_ingress, draining;
     const struct wire_link *links;
     const struct wire_conflict *conflicts;
     size_t links_count, conflicts_count;
@@ -120,7 +119,6 @@ static void add_member(const struct core *core, const struct member_view *view, 
         .is_self = view->self,
         .serves_api = view->record->api_port != 0 && address_is_ipv4(&address),
         .serves_ingress = !status->no_ingress,
-        .serves_gateways = view->record->schema >= CORE_FEATURE_GATEWAY_API,
         .draining = status->draining || is_drained(view->record),
         .links = copy_array(arena, status->links, status->links_count, sizeof(status->links[0])),
         .links_count = status->links_count,
@@ -178,8 +176,7 @@ bool floating_is_peer(const struct floating_nodes *nodes, const uint8_t mac[stat
 static bool can_serve(const struct holder *holder, const struct floating_address *address)
 {
     if ((address->api && !holder->serves_api) ||
-        (floating_is_for_proxy(address) && !holder->serves_ingress) ||
-        (address->gateway[0] != '\0' && !holder->serves_gateways))
+        (floating_is_for_proxy(address) && !holder->serves_ingress))
         return false;
     for (size_t i = 0; i < holder->links_count; i++) {
         const struct number_range subnet =

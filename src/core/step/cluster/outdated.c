@@ -1,7 +1,7 @@
 /* Keeps out the agents that are too old for the stored objects (proto/gossip.md 5.6). Their packets
  * are dropped, so one that is a member counts as down, and its volumes are treated as after any
  * failure. Left alone, it would act as the other side of a partition and run every workload that it
- * knows. It therefore gets a notice: a ban of itself, the only order that version 0.2.0 obeys. */
+ * knows. It therefore gets a notice: a ban of itself, which stops its pods. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,7 +22,8 @@ static void explain(const struct core *core, const struct outdated_agent *agent,
 {
     const char *key = store_newest_schema_key(core->store);
     const struct store_object *object = store_object(core->store, key);
-    const struct feature *feature = object != NULL ? feature_used_by(key, object->body) : NULL;
+    const struct core_feature *feature =
+        object != NULL ? feature_used_by(core, key, object->body) : NULL;
     buf_printf(text,
                "node %s is kept out until you upgrade it, because its version lacks %s, which "
                "%.90s uses%s",

@@ -7,13 +7,11 @@
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
 #include "shoal/csi.h"
-#include "shoal/features.h"
 #include "shoal/storage_classes.h"
 
 const char *core_default_storage_class(const struct core *core)
 {
-    const char *name = control_default_class(core->store);
-    return name != NULL && core_all_support(core, CORE_FEATURE_STORAGE_CLASSES) ? name : NULL;
+    return control_default_class(core->store);
 }
 
 json_t *core_csi_volume(const struct core *core, const char *claim_key, struct error *error)

@@ -5,7 +5,6 @@
 #include "core_internal.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
-#include "shoal/features.h"
 
 /* The members that block the next phase of a key rotation. `names` lists up to three. */
 struct obstacle {
@@ -168,10 +167,6 @@ static int step_of_authority(struct core *core, const struct core_request *reque
     const struct authority_step next = core_authority_step(core);
     if (request->verb == CORE_KEY_INSTALL) {
         *ret_key = *request->ring_key;
-        if (!core_all_support(core, CORE_FEATURE_SIGNING_KEYS))
-            return error_set(error, ERROR_UNSUPPORTED,
-                             "cannot rotate the CA and the token signing key until all nodes are "
-                             "upgraded");
         return count < CORE_KEYS_MAX
                    ? 0
                    : error_set(error, ERROR_LIMIT,

@@ -13,7 +13,6 @@
 #include "model/object/binding_register.h"
 #include "model/object/owner.h"
 #include "roster_reset.h"
-#include "shoal/features.h"
 #include "shoal/leases.h"
 #include "shoal/volume_moves.h"
 
@@ -167,25 +166,13 @@ static void put_response(struct core *core, const struct register_result *result
 #define OWN_LEASE    (UINT64_C(1) << 62)
 #define OWN_ROSTER   (OWN_REGISTER | OWN_LEASE)
 
-static bool extends_leases(const struct core *core)
-{
-    return core_all_support(core, CORE_FEATURE_LEASE_EXTENSIONS);
-}
-
-/* Without a ballot, the controllers renew their leases with writes, which every version sees. */
-static struct wire_chosen_ballot ballot_to_extend(const struct core *core,
-                                                  const struct register_result *result)
-{
-    return extends_leases(core) ? result->ballot : (struct wire_chosen_ballot){.counter = 0};
-}
-
 static void deliver_register_response(struct core *core, const struct register_result *result)
 {
     struct control_register_response response = {.number = result->id & ~OWN_REGISTER,
                                                  .value = result->value.body,
                                                  .sequence = result->value.sequence,
                                                  .age_ms = result->age_ms,
-                                                 .ballot = ballot_to_extend(core, result),
+                                                 .ballot = result->ballot,
                                                  .code = codes[result->outcome],
                                                  .message = result->text};
     if (result->outcome == REGISTER_DONE)
@@ -220,7 +207,7 @@ static void deliver_lease_response(struct core *core, const struct register_resu
         response.outcome = CONTROL_LEASE_GRANTED;
         response.token = result->value.lease.token;
         response.until_boot_ms = result->holds_until_boot_ms;
-        response.ballot = ballot_to_extend(core, result);
+        response.ballot = result->ballot;
     } else if (result->outcome == REGISTER_CONFLICT) {
         response.outcome = CONTROL_LEASE_TAKEN;
         if (result->has_value && result->value.has_lease)
@@ -417,7 +404,7 @@ void strong_lease(struct core *core, const struct control_lease_request *request
         .holder = request->holder,
         .token = request->token,
         .duration_ms = request->duration_ms,
-        .joins = request->verb == CONTROL_LEASE_ACQUIRE && extends_leases(core),
+        .joins = request->verb == CONTROL_LEASE_ACQUIRE,
         .ballot = request->ballot,
         .timeout_ms = request->verb == CONTROL_LEASE_EXTEND ? 0 : CONTROL_TIMEOUT_MS};
     submit(core, &register_request);

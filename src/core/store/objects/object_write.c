@@ -119,13 +119,6 @@ static void stamp_reissue(const struct version *current, struct wire_object *rec
     record->by_controller = current->by_controller;
 }
 
-static void stamp_schema(uint16_t schema, struct wire_object *record)
-{
-    record->schema = (uint8_t)schema;
-    if (schema != 0)
-        record->scope = WIRE_TOMBSTONE_SCOPE_GATED;
-}
-
 /* A mark lasts until the object is gone. Once a deletion orphans, later ones do too. */
 static enum wire_deletion_mark next_mark(const struct store_request *request,
                                          const struct version *before)
@@ -223,7 +216,7 @@ int store_propose(struct store *store, struct instant now, const struct store_re
         ret_proposal->record.creator = object_version_creator(current);
     if (request->verb != STORE_DELETE) {
         stamp_namespace(store, request, ret_proposal);
-        stamp_schema(is_unchanged ? current->schema : request->schema, &ret_proposal->record);
+        ret_proposal->record.schema = (uint8_t)(is_unchanged ? current->schema : request->schema);
     }
     serials_stamp(store, current, &ret_proposal->record, ret_proposal->other_serials);
     if (wire_object_validate(&ret_proposal->record) != WIRE_OK)

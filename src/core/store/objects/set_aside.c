@@ -72,7 +72,6 @@ bool set_aside_load(struct store *store, struct bytes payload)
         /* No node acts on a copy, so it must not keep an older agent from reading the disk. */
         buf_auto_t encoded = BUF_INIT;
         object.schema = 0;
-        object.scope = WIRE_TOMBSTONE_SCOPE_NAME;
         wire_object_encode(&object, &encoded);
         keep(store, &object, (struct bytes){encoded.data, encoded.size_bytes});
     }

@@ -224,18 +224,13 @@ static json_t *without_directives(const json_t *job)
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fields[] = {
-        "template",     "selector", "completions", "completionMode", "backoffLimitPerIndex",
-        "successPolicy"};
+        "template",      "selector", "completions", "completionMode", "backoffLimitPerIndex",
+        "successPolicy", "managedBy"};
     const bool is_suspended = field_true(before, "spec.suspend");
     json_auto_t *was = is_suspended ? without_directives(before) : json_incref(before);
     json_auto_t *is = is_suspended ? without_directives(after) : json_incref(after);
     for (size_t i = 0; i < MODEL_COUNT(fields); i++)
         model_check_unchanged(checker, was, is, fields[i],
-                              "delete the Job first or use another name");
-    /* Version 0.2.0 did not store the name of the built-in controller. */
-    if (field_at(before, "spec.managedBy") != NULL ||
-        model_job_is_external(json_object_get(after, "spec")))
-        model_check_unchanged(checker, was, is, "managedBy",
                               "delete the Job first or use another name");
 }
 

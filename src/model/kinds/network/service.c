@@ -175,9 +175,6 @@ static void check_source_ranges(struct model_checker *checker, const json_t *obj
     const struct model_path *annotation =
         MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"),
                            MODEL_ANNOTATION_SOURCE_RANGES);
-    /* Version 0.2.0 stored the annotation without checking it. */
-    void (*report)(struct model_checker *, const struct model_path *, enum model_reason,
-                   const char *, ...) = is_field ? model_check_report : model_check_ratcheted;
     const struct model_path *at = is_field ? field : annotation;
     json_auto_t *ranges = model_service_source_ranges(object);
     const size_t count = json_array_size(ranges);
@@ -185,18 +182,20 @@ static void check_source_ranges(struct model_checker *checker, const json_t *obj
     if (!is(json_object_get(object, "spec"), "type", "LoadBalancer") &&
         (is_field || json_object_get(field_at(object, "metadata.annotations"),
                                      MODEL_ANNOTATION_SOURCE_RANGES) != NULL))
-        report(checker, at, MODEL_REASON_FORBIDDEN, "is allowed only when type is LoadBalancer");
+        model_check_report(checker, at, MODEL_REASON_FORBIDDEN,
+                           "is allowed only when type is LoadBalancer");
     if (count > MODEL_SOURCE_RANGES_MAX && !is_field)
-        report(checker, at, MODEL_REASON_INVALID, "must have at most %d ranges",
-               MODEL_SOURCE_RANGES_MAX);
+        model_check_report(checker, at, MODEL_REASON_INVALID, "must have at most %d ranges",
+                           MODEL_SOURCE_RANGES_MAX);
     for (size_t i = 0; i < count; i++) {
         const char *text = json_text(json_array_get(ranges, i));
         const struct model_path *item = MODEL_PATH_INDEX(field, i);
         if (model_subnet_is_ipv6(text))
             ipv6_count++;
         else if (!model_subnet_parse(text, &(struct model_subnet){0, 0}))
-            report(checker, is_field ? item : at, MODEL_REASON_INVALID,
-                   "'%.*s' must be a CIDR, such as 192.0.2.0/24", MODEL_SHOWN_CHARS_MAX, text);
+            model_check_report(checker, is_field ? item : at, MODEL_REASON_INVALID,
+                               "'%.*s' must be a CIDR, such as 192.0.2.0/24", MODEL_SHOWN_CHARS_MAX,
+                               text);
     }
     if (count > 0 && ipv6_count == count)
         model_check_warn(checker, at, "has no IPv4 range, so it blocks all clients");

@@ -108,20 +108,12 @@ bool runtime_has_recursive_read_only(void)
     return mount_setattr(-1, "", 0, NULL, 0) == 0 || errno != ENOSYS;
 }
 
-int confinement_prepare(const struct runtime_container *container, uint32_t shim_protocol,
-                        struct error *error)
+int confinement_prepare(const struct runtime_container *container, struct error *error)
 {
     bool needs_recursion = false;
     for (size_t i = 0; i < container->mounts_count; i++)
         needs_recursion =
             needs_recursion || container->mounts[i].recursion == RUNTIME_RECURSION_REQUIRED;
-    const char *field = container->app_armor != NULL   ? "an AppArmor profile"
-                        : container->has_strict_groups ? "supplementalGroupsPolicy: Strict"
-                        : needs_recursion              ? "recursiveReadOnly: Enabled"
-                                                       : NULL;
-    if (field != NULL && shim_protocol < SHIM_PROTOCOL_CONFINES)
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "%s needs a newer shim; run shoal node upgrade --replace-shims", field);
     if (needs_recursion && !runtime_has_recursive_read_only())
         return error_set(error, ERROR_UNSUPPORTED,
                          "recursiveReadOnly: Enabled needs Linux 5.12 or later");

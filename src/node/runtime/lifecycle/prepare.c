@@ -200,7 +200,6 @@ struct prepare_container_job {
     struct worker_job job;
     struct managed_container *container;
     struct runtime_container spec; /* A shallow copy. */
-    uint32_t shim_protocol;
     uint32_t epoch;
     uint32_t attempt;
     struct buf record;
@@ -302,7 +301,7 @@ static void run_prepare_container(struct worker_job *worker_job)
     arena_init(&arena, 0);
     groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
     job->failed =
-        job->failed || confinement_prepare(container, job->shim_protocol, &job->error) < 0 ||
+        job->failed || confinement_prepare(container, &job->error) < 0 ||
         host_devices_resolve(&resolved, &arena, &job->error) < 0 ||
         create_layer(pod, container, &job->error) < 0 || prepare_logs(job, &job->error) < 0 ||
         create_message_file(pod, container->name, &job->error) < 0 ||
@@ -340,7 +339,6 @@ void job_prepare_container(struct managed_container *container)
                                    .done = done_prepare_container};
     job->container = container;
     job->spec = *container_spec(container);
-    job->shim_protocol = container->pod->runtime->shim_protocol;
     job->epoch = container->epoch;
     job->attempt = container_record(container)->attempt;
     job->logs = log_archive_describe(container->pod);

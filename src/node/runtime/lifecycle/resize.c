@@ -212,13 +212,9 @@ void runtime_resize_pod(struct runtime *runtime, const char *id, struct containe
     struct arena *retired = pod->resized;
     pod->resized = MEM_NEW(struct arena);
     arena_init(pod->resized, SIZE_MAX); /* No limit is needed: the encoded size is limited. */
-    /* Version 0.2.0 has recorded no sizes, and no memory requests. */
-    for (size_t i = 0; i < pod->spec.containers_count && !pod->spec.is_resized; i++) {
-        struct container_size *size = &pod->record.containers[i].size;
-        *size = wanted_size(&pod->containers[i]);
-        if (i < count && size->memory_request_bytes == 0)
-            size->memory_request_bytes = containers[i].size.memory_request_bytes;
-    }
+    /* A container that has not started has recorded no size. */
+    for (size_t i = 0; i < pod->spec.containers_count && !pod->spec.is_resized; i++)
+        pod->record.containers[i].size = wanted_size(&pod->containers[i]);
     for (size_t i = 0; i < count; i++)
         change_spec(&pod->containers[i], &containers[i]);
     pod->spec.is_resized = true;

@@ -12,10 +12,8 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
-#define SHIM_PROTOCOL       3
-#define SHIM_PROTOCOL_HOOKS 2 /* The first with SHIM_START_WITH_HOOKS. */
-#define SHIM_PROTOCOL_CONFINES                                                                     \
-    3 /* The first with `app_armor`, `has_strict_groups` and `is_private`. */
+/* An agent works only with a shim of its own protocol. HELLO and QUIT are the same in all. */
+#define SHIM_PROTOCOL        4
 #define SHIM_PODS_MAX        4096
 #define SHIM_FRAME_BYTES_MAX ((size_t)4 << 20)
 #define SHIM_HEADER_BYTES    4
@@ -42,8 +40,6 @@ enum shim_message_type {
     SHIM_LIMIT, /* pod_id, until_boot_ms. Sets or extends the pod's kill deadline. */
     /* pod_id, name (the path of its cgroup), until_boot_ms. Freezes the pod until that time. */
     SHIM_FREEZE,
-    /* Like SHIM_START_CONTAINER. A shim that would ignore the hooks rejects it. */
-    SHIM_START_WITH_HOOKS,
 
     SHIM_REPLY = 100, /* Sets error_code and failure if the call failed. */
     /* A container exited. Fields: pod_id, name, attempt, wait_status, wall_ms, failure. */

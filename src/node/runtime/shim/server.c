@@ -185,7 +185,6 @@ static void dispatch(struct shim *shim, const struct shim_message *call, struct 
         shim_start_pod(shim, id, call->body, arena);
         return;
     case SHIM_START_CONTAINER:
-    case SHIM_START_WITH_HOOKS:
         shim_start_container(shim, id, call->body, arena);
         return;
     case SHIM_EXEC:

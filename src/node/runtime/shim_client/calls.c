@@ -74,20 +74,14 @@ static void on_container_reply(void *user, const struct shim_message *reply,
         container->started_wall_ms = reply->wall_ms;
     } else if (error->code != ERROR_UNAVAILABLE) {
         struct container_exit end = {.never_started = true, .wall_ms = wall_now_ms()};
-        snprintf(end.message, sizeof(end.message), "%s",
-                 error->code == ERROR_UNSUPPORTED
-                     ? "the running shim is too old for the hooks of the container's devices; run "
-                       "`shoal node upgrade --replace-shims`"
-                     : error->message);
+        snprintf(end.message, sizeof(end.message), "%s", error->message);
         container_on_exited(container, &end);
     }
 }
 
 void call_start_container(struct managed_container *container, const struct buf *launch)
 {
-    const struct shim_message call = {.type = container_spec(container)->hooks_count > 0
-                                                  ? SHIM_START_WITH_HOOKS
-                                                  : SHIM_START_CONTAINER,
+    const struct shim_message call = {.type = SHIM_START_CONTAINER,
                                       .body = {launch->data, launch->size_bytes}};
     send_call(container->pod, &call, on_container_reply, container);
 }

@@ -10,16 +10,18 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include "base/integer.h"
 #include "base/memory_auto.h"
 #include "common/fs.h"
 #include "common/unix_socket.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "runtime/runtime.h"
 #include "shim/protocol.h"
 #include "start_shim.h"
 
 #define RESPONSE_MS_MAX 5000
+/* For `runtime_check_shim`, which waits in vain while the shim serves another agent. */
+#define CHECK_MS_MAX 2000
 /* Maximum connection attempts. Replacing an old shim takes up to three, because it may accept one
  * more connection after QUIT. A fourth is needed if a shim happens to be exiting already. */
 #define CONNECT_TRIES 4
@@ -108,9 +110,10 @@ static int send_call(int fd, enum shim_message_type type, struct error *error)
 
 /* Sends a call without arguments and returns the reply's body. Skips events for the previous
  * agent's calls, because LIST reports the same state. */
-static int call(int fd, enum shim_message_type type, struct buf *ret_body, struct error *error)
+static int call(int fd, enum shim_message_type type, int64_t timeout_ms, struct buf *ret_body,
+                struct error *error)
 {
-    int64_t deadline_ms = (int64_t)monotonic_ms() + RESPONSE_MS_MAX;
+    int64_t deadline_ms = (int64_t)monotonic_ms() + timeout_ms;
     int result = send_call(fd, type, error);
     do {
         if (result == 0)
@@ -119,13 +122,13 @@ static int call(int fd, enum shim_message_type type, struct buf *ret_body, struc
     return result;
 }
 
-static int send_hello(int fd, struct hello *ret_hello, struct error *error)
+static int send_hello(int fd, int64_t timeout_ms, struct hello *ret_hello, struct error *error)
 {
     buf_auto_t body = BUF_INIT;
     struct arena arena;
     struct shim_message reply = {.protocol = 0};
     arena_init(&arena, 0);
-    int result = call(fd, SHIM_HELLO, &body, error);
+    int result = call(fd, SHIM_HELLO, timeout_ms, &body, error);
     if (result == 0 &&
         (!shim_frame_decode((struct bytes){body.data, body.size_bytes}, &arena, &reply) ||
          reply.protocol == 0))
@@ -138,12 +141,36 @@ static int send_hello(int fd, struct hello *ret_hello, struct error *error)
     return result;
 }
 
+static int check_protocol(const struct hello *hello, struct error *error)
+{
+    if (hello->protocol == SHIM_PROTOCOL)
+        return 0;
+    return error_set(
+        error, ERROR_UNSUPPORTED,
+        "this node's pods belong to the shim of %s Shoal (protocol %ju, this version supports %d), "
+        "and keep running. Run that version again, or stop them with `shoal shutdown` or a reboot",
+        hello->protocol < SHIM_PROTOCOL ? "an older" : "a newer", (uintmax_t)hello->protocol,
+        SHIM_PROTOCOL);
+}
+
+int runtime_check_shim(const char *run_dir, struct error *error)
+{
+    char path[FS_PATH_BYTES_MAX];
+    struct hello hello;
+    snprintf(path, sizeof(path), "%s/shim", run_dir);
+    fd_auto_t dir_fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    fd_auto_t fd = dir_fd >= 0 ? unix_socket_connect(dir_fd, SOCKET_NAME) : -1;
+    if (fd < 0 || send_hello(fd, CHECK_MS_MAX, &hello, &ERROR_INIT) < 0 || hello.pods_count == 0)
+        return 0;
+    return check_protocol(&hello, error);
+}
+
 /* Tells the shim to exit, waits for a limited time and closes `fd`. */
 static int shim_link_quit(int fd, struct error *error)
 {
     buf_auto_t body = BUF_INIT;
     char byte;
-    int result = call(fd, SHIM_QUIT, &body, error);
+    int result = call(fd, SHIM_QUIT, RESPONSE_MS_MAX, &body, error);
     if (result < 0 && error->errnum == ECONNRESET) /* The shim was already exiting. */
         result = 0;
     /* Wait for EOF, which means that the shim has exited. */
@@ -182,7 +209,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
             fd = start_shim(config, dir_fd, image, error);
         if (fd < 0)
             return -1;
-        if (send_hello(fd, &hello, error) < 0) {
+        if (send_hello(fd, RESPONSE_MS_MAX, &hello, error) < 0) {
             close(fd);
             if (error->errnum != ECONNRESET || attempt + 1 == CONNECT_TRIES)
                 return -1;
@@ -196,9 +223,12 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
             fd = unix_socket_connect(dir_fd, SOCKET_NAME);
             continue;
         }
+        if (check_protocol(&hello, error) < 0) {
+            close(fd);
+            return -1;
+        }
         link->fd = fd;
         link->shim_pid = hello.pid;
-        link->protocol = saturate_u32(hello.protocol);
         snprintf(link->build, sizeof(link->build), "%s", hello.build);
         return 0;
     }
@@ -242,7 +272,7 @@ int shim_link_open(const struct link_config *config, struct link *ret_link, stru
         return 0;
     }
     buf_init(&link.list, SHIM_FRAME_BYTES_MAX);
-    if (call(link.fd, SHIM_LIST, &link.list, error) < 0) {
+    if (call(link.fd, SHIM_LIST, RESPONSE_MS_MAX, &link.list, error) < 0) {
         close(link.fd);
         buf_fini(&link.list);
         return -1;

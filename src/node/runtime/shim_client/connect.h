@@ -25,14 +25,14 @@ struct link {
     /* Blocking socket, owned by the caller. If -1, there is no shim and nothing else is set. */
     int fd;
     pid_t shim_pid;
-    uint32_t protocol;
     char build[LINK_BUILD_CHARS + 1];     /* The running shim's build ID. */
     char own_build[LINK_BUILD_CHARS + 1]; /* Build ID of `shim_exe`. */
     struct buf list;                      /* The LIST reply, owned by the caller. */
 };
 
 /* Connects to the shim. A shim from another build is replaced only if it has no pods. Fails with
- * ERROR_UNAVAILABLE if the shim does not respond or is serving another agent. */
+ * ERROR_UNAVAILABLE if the shim does not respond or is serving another agent, and with
+ * ERROR_UNSUPPORTED if it has another protocol. */
 int shim_link_open(const struct link_config *config, struct link *ret_link, struct error *error);
 
 /* Returns true if the run directory shows that a shim has run since boot. */

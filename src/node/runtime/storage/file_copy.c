@@ -174,7 +174,7 @@ static int stage_file(const struct copying *copying, const void *data, size_t si
 }
 
 /* Moves away an entry that a container has created or modified, because it may be data. An empty
- * file has none: it is the mount point that version 0.2.0 created. */
+ * file has none, and may be a former mount point. */
 static int rescue(const struct copying *copying, int parent_fd, const char *name, const char *path,
                   const struct stat *status, const json_t *hash)
 {

@@ -186,24 +186,6 @@ START_TEST(old_jobs_are_deleted)
 }
 END_TEST
 
-/* Version 0.2.0 wrote no failure record, and kept only the failed Job. */
-START_TEST(a_failure_before_the_last_success_is_no_problem_after_an_upgrade)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    apply("*/5 * * * *", "\"successfulJobsHistoryLimit\":0,");
-    peers_pass(6 * MINUTE);
-    end_job(5, "BackoffLimitExceeded");
-    peers_pass(5 * MINUTE);
-    end_job(10, "Complete");
-    peers_pass(MINUTE);
-    expect_jobs("5");
-    peers_delete(model_failure_key(KEY, store_object(peers[0].store, KEY)->uid, key));
-    peers_pass(MINUTE);
-    json_auto_t *record = model_body_parse(store_object(peers[1].store, key)->body);
-    ck_assert_int_gt(field_number(record, "succeeded", 0), field_number(record, "failed", 0));
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/cronjob");
@@ -217,7 +199,6 @@ int main(void)
     tcase_add_test(tcase, a_full_store_delays_a_job);
     tcase_add_test(tcase, jobs_may_forbid_or_replace_each_other);
     tcase_add_test(tcase, old_jobs_are_deleted);
-    tcase_add_test(tcase, a_failure_before_the_last_success_is_no_problem_after_an_upgrade);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

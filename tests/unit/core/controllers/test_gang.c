@@ -309,25 +309,6 @@ START_TEST(workers_may_fail_once_the_success_policy_is_met)
 }
 END_TEST
 
-START_TEST(ranks_restart_alone_until_all_nodes_are_upgraded)
-{
-    world.has_old_node = true;
-    start_gang("");
-    exit_rank(1, 1);
-    world_run(&world, RESTART_MS);
-    ck_assert_uint_eq(world.pods_started, SIZE + 1);
-    world.has_old_node = false;
-    for (size_t i = 0; i < world.nodes_count; i++)
-        control_object_changed(world.nodes[i].control, world.workload_uid, world.workload_key, 0);
-    world_run(&world, 10000);
-    ck_assert_uint_eq(world.pods_started, SIZE + 1);
-    exit_rank(0, 1);
-    world_run(&world, 2 * RESTART_MS);
-    ck_assert_uint_eq(world.pods_started, 2 * SIZE + 1);
-    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, SIZE);
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/gang");
@@ -347,7 +328,6 @@ int main(void)
     tcase_add_test(tcase, a_rebooted_node_does_not_start_its_ranks_alone);
     tcase_add_test(tcase, a_gang_that_lacks_a_node_releases_the_others_in_the_end);
     tcase_add_test(tcase, workers_may_fail_once_the_success_policy_is_met);
-    tcase_add_test(tcase, ranks_restart_alone_until_all_nodes_are_upgraded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -160,17 +160,13 @@ START_TEST(a_work_queue_job_starts_no_pods_after_the_first_success)
 }
 END_TEST
 
-/* Until all nodes are upgraded, the ranks of a gang fail one by one. */
-START_TEST(the_limit_per_index_of_a_gang_does_not_apply_to_the_sum)
+START_TEST(the_limit_per_index_of_a_gang_counts_attempts)
 {
     spec.run.gang = true;
     spec.run.retries_per_index = 1;
-    slots[0].outcome.failures = slots[1].outcome.failures = view.progress.gang.outcome.failures = 1;
+    view.progress.gang.outcome.failures = 1;
     ck_assert_ptr_null(job_run_of(&view).result);
     view.progress.gang.outcome.failures = 2;
-    ck_assert_str_eq(job_run_of(&view).result, "BackoffLimitExceeded");
-    view.progress.gang.outcome.failures = 0;
-    slots[1].outcome.failures = 2;
     ck_assert_str_eq(job_run_of(&view).result, "BackoffLimitExceeded");
 }
 END_TEST
@@ -226,7 +222,7 @@ int main(void)
     tcase_add_test(tcase, an_index_can_fail_independently);
     tcase_add_test(tcase, the_deadline_fails_the_job);
     tcase_add_test(tcase, a_work_queue_job_starts_no_pods_after_the_first_success);
-    tcase_add_test(tcase, the_limit_per_index_of_a_gang_does_not_apply_to_the_sum);
+    tcase_add_test(tcase, the_limit_per_index_of_a_gang_counts_attempts);
     tcase_add_test(tcase, the_first_matching_success_rule_decides);
     tcase_add_test(tcase, a_job_that_meets_its_success_policy_completes_once_its_pods_are_gone);
     suite_add_tcase(suite, tcase);

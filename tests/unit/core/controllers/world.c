@@ -206,12 +206,6 @@ static bool has_clients(void *context, const struct wire_assignment *assignment)
     return world->has_clients;
 }
 
-static bool all_know_attempts(void *context)
-{
-    const struct world *world = context;
-    return !world->has_old_node;
-}
-
 static struct control_view view_of(const struct world *world, struct world_node *node)
 {
     node->members_count = 0;
@@ -238,7 +232,6 @@ static struct control_view view_of(const struct world *world, struct world_node 
                                  .congestion = world->congestion,
                                  .repelled = world->repelled,
                                  .has_clients = has_clients,
-                                 .all_know_attempts = all_know_attempts,
                                  .context = (void *)(uintptr_t)world};
 }
 

@@ -69,7 +69,6 @@ struct world {
     bool disk_stuck[WORLD_NODES_MAX];
     struct world_lease leases[WORLD_LEASES_MAX];
     uint32_t congestion;
-    bool has_old_node;                     /* Some node does not support the attempts of gangs. */
     bool no_majority;                      /* The lease voters do not respond. */
     bool extends_leases;                   /* Grants have a ballot. */
     uint64_t extended_ms;                  /* When a node last asked for an extension. */

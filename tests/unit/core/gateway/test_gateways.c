@@ -972,7 +972,6 @@ START_TEST(a_gateway_that_loses_a_race_gets_another_address)
 }
 END_TEST
 
-/* Version 0.2.0 stores any annotation on a Gateway. */
 START_TEST(a_gateway_from_before_the_class_takes_no_address)
 {
     store(key_of("GatewayClass /shoal"), "");

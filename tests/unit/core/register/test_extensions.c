@@ -159,82 +159,6 @@ START_TEST(a_new_roster_ends_extensions_and_waits_for_the_last_one)
 }
 END_TEST
 
-/* Returns true if node 1 promises a ballot to `from`, which sends no intent, like version 0.2.0. */
-static bool promises_to_older_version(struct group *group, uint32_t from, const char *key,
-                                      uint64_t counter)
-{
-    const struct wire_register_prepare prepare = {
-        .operation = 9,
-        .epoch = registers_roster(group->nodes[1].registers)->epoch,
-        .key = text_bytes(key),
-        .has_ballot = true,
-        .ballot = {.counter = counter, .node = group->nodes[from].id}};
-    buf_auto_t payload = BUF_INIT;
-    wire_put_register_prepare(&payload, &prepare);
-    const uint64_t written = group->nodes[1].persist_sequence;
-    ck_assert(group_inject(group, 1, group->nodes[from].id, &payload));
-    return group->nodes[1].persist_sequence > written;
-}
-
-START_TEST(a_proposer_of_an_older_version_cannot_take_an_extended_lease)
-{
-    struct group *group = group_new(3, 3);
-    const struct wire_chosen_ballot ballot = acquire(group, 0);
-    keep_extending(group, 0, ballot);
-    ck_assert(!promises_to_older_version(group, 2, KEY, ballot.counter + 9));
-    group_run(group, lease_expired_ms(LEASE_MS));
-    ck_assert(promises_to_older_version(group, 2, KEY, ballot.counter + 9));
-    group_free(group);
-}
-END_TEST
-
-/* Rewrites the node's records as version 0.2.0 stores them. */
-static void downgrade_disk(struct group *group, uint32_t node)
-{
-    for (size_t i = 0; i < group->nodes[node].disk_count; i++) {
-        struct group_record *record = &group->nodes[node].disk[i];
-        struct wire_register_record wire;
-        buf_auto_t encoded = BUF_INIT;
-        if (record->key.data[0] != 'k' || record->payload.size_bytes == 0)
-            continue;
-        ck_assert(wire_register_record_decode(record->payload, &group->arena, &wire) == WIRE_OK);
-        wire.has_contended = false;
-        wire_register_record_encode(&wire, &encoded);
-        mem_free((void *)(uintptr_t)record->payload.data);
-        record->payload.data = buf_take(&encoded, &record->payload.size_bytes);
-    }
-}
-
-static const struct restart_example {
-    const char *key;
-    bool is_lease, was_upgraded, is_protected;
-} restart_examples[] = {
-    {KEY, true, false, true},           {"volume/a/data", false, false, true},
-    {KEY, true, true, false},           {"leases/a/leader", true, false, false},
-    {"other/a/b", false, false, false},
-};
-
-START_TEST(a_restarted_voter_protects_a_lease_from_an_older_version_but_lets_its_holder_renew)
-{
-    const struct restart_example *example = &restart_examples[_i];
-    struct group *group = group_new(3, 3);
-    ck_outcome(example->is_lease ? group_acquire(group, 0, example->key, "me", LEASE_MS)
-                                 : group_write(group, 0, example->key, "here", 0),
-               REGISTER_DONE);
-    const uint64_t counter = group->result.ballot.counter;
-    if (example->was_upgraded)
-        downgrade_disk(group, 1);
-    group_restart(group, 1);
-    group_run(group, 14000);
-    ck_assert(promises_to_older_version(group, 2, example->key, counter + 7) !=
-              example->is_protected);
-    ck_assert(promises_to_older_version(group, 0, example->key, counter + 8));
-    group_run(group, 2000);
-    ck_assert(promises_to_older_version(group, 2, example->key, counter + 9));
-    group_free(group);
-}
-END_TEST
-
 START_TEST(an_operation_waits_for_slow_disks_but_not_forever)
 {
     struct group *group = group_new(4, 3);
@@ -271,10 +195,6 @@ int main(void)
     tcase_add_test(tcase, a_restarted_holder_joins_its_lease_and_gets_no_time_from_that);
     tcase_add_test(tcase, only_the_holders_own_writes_let_extensions_continue);
     tcase_add_test(tcase, a_new_roster_ends_extensions_and_waits_for_the_last_one);
-    tcase_add_test(tcase, a_proposer_of_an_older_version_cannot_take_an_extended_lease);
-    tcase_add_loop_test(
-        tcase, a_restarted_voter_protects_a_lease_from_an_older_version_but_lets_its_holder_renew,
-        0, sizeof(restart_examples) / sizeof(restart_examples[0]));
     tcase_add_test(tcase, an_operation_waits_for_slow_disks_but_not_forever);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

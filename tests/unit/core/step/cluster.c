@@ -195,6 +195,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->accepts_minority_writes = peer->accepts_minority_writes;
     config->safe_mode = peer->safe_mode;
     config->seed = index + 1;
+    config->features = cluster->features;
     config->acme = cluster->acme;
     memcpy(config->cluster_id, "0123456789abcdef", 16);
     config->profile = cluster->profile;

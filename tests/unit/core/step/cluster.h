@@ -65,12 +65,13 @@ struct cluster {
     bool cut[PEERS_MAX][PEERS_MAX]; /* [from][to] */
     struct packet *packets;
     size_t packets_count, packets_capacity;
-    enum core_profile profile;    /* Applies from the next start. */
-    const struct acme_host *acme; /* Applies from the next start. */
-    bool has_hostname_labels;     /* Applies from the next start. */
-    bool pods_run;                /* Each pod becomes Ready 1 ms after it starts. */
-    bool pods_stay_unready;       /* Pods that start now run, but never become Ready. */
-    bool pods_linger;             /* Pods that are told to stop do not exit. */
+    enum core_profile profile;           /* Applies from the next start. */
+    const struct acme_host *acme;        /* Applies from the next start. */
+    const struct core_feature *features; /* Applies from the next start. */
+    bool has_hostname_labels;            /* Applies from the next start. */
+    bool pods_run;                       /* Each pod becomes Ready 1 ms after it starts. */
+    bool pods_stay_unready;              /* Pods that start now run, but never become Ready. */
+    bool pods_linger;                    /* Pods that are told to stop do not exit. */
     uint64_t requests;
     struct response responses[64]; /* Indexed by request number. */
     struct effects effects;

@@ -1,82 +1,50 @@
-/* Tests the table of features: it covers shoal/features.h, and each of its rows has a sample that
- * is rejected beside an older agent, and otherwise keeps such an agent out. */
+/* Tests feature gates with a table of invented features. An object that uses one is rejected beside
+ * an older agent, and otherwise keeps such an agent out. */
 #include <stdio.h>
 #include <string.h>
 
 #include "cluster.h"
-#include "records/features.h"
+#include "model/encoding/json_search.h"
+#include "shoal/features.h"
 
-#define POD(spec)       "pods/default/a", "{'apiVersion':'v1','kind':'Pod','spec':{" spec "}}"
-#define ANNOTATED(name) "{'metadata':{'annotations':{'" name "':'x'}}}"
-#define JOB(spec)       "jobs.batch/default/a", "{'spec':{" spec "}}"
-#define BINDING(spec)   "volumebindings.shoal.dev/default/a", "{'spec':{" spec "}}"
-#define STORAGE(plural) plural ".storage.k8s.io//a"
-#define GATEWAYS        ".gateway.networking.k8s.io/"
-#define HUGE            "{'hugepages-2Mi':'2Mi'}"
+static bool is_turbo(struct bytes body)
+{
+    return model_json_contains(body, "\"turbo\"", 1);
+}
+
+static const struct core_feature features[] = {
+    {CORE_SCHEMA, "a new kind", .kind = &model_kind_csidriver},
+    {CORE_SCHEMA, "a new field", &model_kind_service, .text = "\"color\":"},
+    {CORE_SCHEMA, "a new key", .prefix = "configmaps/default/new-"},
+    {CORE_SCHEMA, "a new pod setting", .text = "\"schedulerName\":", .confirms = is_turbo},
+    {CORE_SCHEMA - 1, "an earlier field", &model_kind_service, .text = "\"shape\":"},
+    {.schema = 0},
+};
+
+#define SPEC(scheduler) "{'spec':{'schedulerName':'" scheduler "'}}"
 
 static const struct sample {
     const char *key, *body;
+    const struct core_feature *feature;
 } samples[] = {
-    {POD("'volumes':[{'csi':{'driver':'source.shoal.dev'}}]")},
-    {POD("'volumes':[{'csi':{'driver':'a.example'}}]")},
-    {"persistentvolumes//a", "{'spec':{'csi':{'driver':'a.example'}}}"},
-    {STORAGE("storageclasses"), "{'provisioner':'a.example'}"},
-    {STORAGE("csidrivers"), "{}"},
-    {STORAGE("csinodes"), "{}"},
-    {"csistoragecapacities.storage.k8s.io/default/a", "{}"},
-    {STORAGE("volumeattachments"), "{}"},
-    {STORAGE("volumeattributesclasses"), "{}"},
-    {BINDING("'anywhere':true,'directory':true")},
-    {"pods/default/a", ANNOTATED("shoal.dev/copy-files")},
-    {"pods/default/a", ANNOTATED("shoal.dev/expand-templates")},
-    {"pods/default/a", ANNOTATED("shoal.dev/hostname-template")},
-    {POD("'securityContext':{'sysctls':[{'name':'net.core.somaxconn','value':'1'}]}")},
-    {POD("'volumes':[{'hostPath':{'path':'/dev/a'},'name':'shoal-device-0'}]")},
-    {POD("'resources':{'limits':{'cpu':'1'}}")},
-    {"cronjobs.batch/default/a",
-     "{'spec':{'jobTemplate':{'spec':{'template':{'spec':{'resources':{}}}}}}}"},
-    {"controllerrevisions.apps/default/a",
-     "{'data':{'spec':{'template':{'spec':{'resources':{}}}}}}"},
-    {"horizontalpodautoscalers.autoscaling/default/a",
-     "{'spec':{'metrics':[{'containerResource':{}}]}}"},
-    {POD("'securityContext':{'supplementalGroupsPolicy':'Strict'}")},
-    {"controllerrevisions.apps/default/a", "{'data':{'a':{'recursiveReadOnly':'Enabled'}}}"},
-    {POD("'containers':[{'resources':{'limits':" HUGE "}}]")},
-    {"resourcequotas/default/a", "{'spec':{'hard':" HUGE "}}"},
-    {"limitranges/default/a", "{'spec':{'limits':[{'max':" HUGE "}]}}"},
-    {JOB("'managedBy':'a.example/b'")},
-    {JOB("'successPolicy':{'rules':[]}")},
-    {"namespaces//a", "{'metadata':{'labels':{'shoal.dev/user-namespaces':'required'}}}"},
-    {"services/default/a", "{'spec':{'loadBalancerSourceRanges':['10.0.0.0/8']}}"},
-    {"services/default/a", ANNOTATED("service.beta.kubernetes.io/load-balancer-source-ranges")},
-    {"services/default/a", ANNOTATED("metallb.io/allow-shared-ip")},
-    {"ingresses.networking.k8s.io/default/a", ANNOTATED("nginx.ingress.kubernetes.io/auth-url")},
-    {"acmeissuers.shoal.dev//a", "{'spec':{'dns01':{}}}"},
-    {"providers.shoal.dev//oidc", "{}"},
-    {"custom:GatewayClass" GATEWAYS "/a", "{'spec':{'controllerName':'shoal.dev/gateway'}}"},
-    {"custom:Gateway" GATEWAYS "default/a", ANNOTATED("shoal.dev/floating-address")},
+    {"csidrivers.storage.k8s.io//a", "{}", &features[0]},
+    {"services/default/a", "{'spec':{'color':1}}", &features[1]},
+    {"services/default/a", "{'spec':{'color':1,'shape':1}}", &features[1]},
+    {"configmaps/default/new-a", "{}", &features[2]},
+    {"pods/default/a", SPEC("turbo"), &features[3]},
+    {"controllerrevisions.apps/default/a", "{'data':" SPEC("turbo") "}", &features[3]},
+    {"services/default/a", "{'spec':{'shape':1}}", &features[4]},
 };
 
-/* Version 0.2.0 reads these correctly, so they must not prevent a rollback. */
+/* These must not prevent a rollback. */
 static const struct sample lookalikes[] = {
-    {POD("'containers':[{'resources':{'limits':{'cpu':'1'}}}]")},
-    {POD("'securityContext':{'sysctls':[{'name':'kernel.shm_rmid_forced','value':'1'}]}")},
-    {POD("'volumes':[{'hostPath':{'path':'/a'},'name':'huge'}]")},
-    {POD("'containers':[{'args':['\\'csi\\':{\\'driver\\':']}]")},
-    {JOB("'managedBy':'kubernetes.io/job-controller'")},
-    {"persistentvolumes//a", "{'spec':{'csi':{'driver':'disk.shoal.dev'}}}"},
-    {"persistentvolumes//a", "{'spec':{'nfs':{'path':'/'}}}"},
-    {BINDING("'anywhere':true")},
-    {STORAGE("storageclasses"), "{'provisioner':'kubernetes.io/no-provisioner'}"},
-    {"configmaps/default/a", "{'data':{'hugepages-2Mi':'1','shoal.dev/copy-files':''}}"},
-    {"services/default/a", ANNOTATED("shoal.dev/floating-address")},
-    {"custom:GatewayClass" GATEWAYS "/a", "{'spec':{'controllerName':'a.example/gateway'}}"},
-    {"custom:Gateway" GATEWAYS "default/a", "{}"},
+    {"services/default/a", "{'spec':{'type':'color'}}", NULL},
+    {"configmaps/default/a", "{'data':{'color':'1','schedulerName':'turbo'}}", NULL},
+    {"pods/default/a", SPEC("plain"), NULL},
 };
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-static const char *header_path;
 static struct cluster c;
 
 static const char *body_of(const struct sample *sample)
@@ -88,55 +56,11 @@ static const char *body_of(const struct sample *sample)
     return text;
 }
 
-static const struct feature *feature_of(const struct sample *sample)
-{
-    const char *body = body_of(sample);
-    return feature_used_by(sample->key, (struct bytes){(const uint8_t *)body, strlen(body)});
-}
-
-START_TEST(every_feature_has_a_row)
-{
-    char line[256], id[64];
-    size_t count = 0;
-    FILE *file = fopen(header_path, "re");
-    ck_assert_ptr_nonnull(file);
-    while (fgets(line, sizeof(line), file) != NULL) {
-        size_t i = 0;
-        if (sscanf(line, "#define %63s", id) != 1 || strstr(id, "CORE_FEATURE_") != id)
-            continue;
-        while (feature_at(i) != NULL && strcmp(feature_at(i)->id, id) != 0)
-            i++;
-        ck_assert_msg(feature_at(i) != NULL, "add %s to src/core/step/records/features.c", id);
-        ck_assert_uint_le(feature_at(i)->schema, CORE_SCHEMA);
-        count++;
-    }
-    (void)fclose(file);
-    ck_assert_uint_gt(count, 0);
-}
-END_TEST
-
-START_TEST(every_row_has_a_sample)
-{
-    for (size_t row = 0; feature_at(row) != NULL; row++) {
-        size_t i = 0;
-        while (i < COUNT(samples) && feature_of(&samples[i]) != feature_at(row))
-            i++;
-        ck_assert_msg(feature_at(row)->name == NULL || i < COUNT(samples),
-                      "add a sample of row %zu, %s", row, feature_at(row)->name);
-    }
-}
-END_TEST
-
-START_TEST(a_lookalike_uses_no_feature)
-{
-    ck_assert_ptr_null(feature_of(&lookalikes[_i]));
-}
-END_TEST
-
 static void start_pair(uint16_t second_schema)
 {
     cluster_init(&c, 2, 1000);
     c.peers[0].safe_mode = c.peers[1].safe_mode = true; /* The samples are only fragments. */
+    c.features = features;
     c.peers[1].schema = second_schema;
     cluster_start(&c, 0);
 }
@@ -150,19 +74,24 @@ static const struct response *write_sample(const struct sample *sample)
     return cluster_response(&c, request);
 }
 
+START_TEST(a_lookalike_uses_no_feature)
+{
+    start_pair(CORE_SCHEMA);
+    ck_assert_int_eq(write_sample(&lookalikes[_i])->code, ERROR_NONE);
+    ck_assert_uint_eq(core_required_schema(c.peers[0].core), 0);
+    cluster_fini(&c);
+}
+END_TEST
+
 START_TEST(a_sample_is_rejected_beside_an_older_agent)
 {
-    const struct feature *feature = feature_of(&samples[_i]);
-    ck_assert_ptr_nonnull(feature);
+    const struct core_feature *feature = samples[_i].feature;
     start_pair((uint16_t)(feature->schema - 1));
     cluster_start(&c, 1);
     (void)cluster_agree(&c, 5000);
     const struct response *response = write_sample(&samples[_i]);
-    /* What only controllers write is not rejected, because they check the members themselves. */
-    if (feature->kind == NULL || feature->kind->writable) {
-        ck_assert_int_eq(response->code, ERROR_UNSUPPORTED);
-        ck_assert_ptr_nonnull(strstr(response->text, feature->name));
-    }
+    ck_assert_int_eq(response->code, ERROR_UNSUPPORTED);
+    ck_assert_ptr_nonnull(strstr(response->text, feature->name));
     ck_assert_uint_eq(core_required_schema(c.peers[0].core), 0);
     cluster_fini(&c);
 }
@@ -170,7 +99,7 @@ END_TEST
 
 START_TEST(a_sample_keeps_an_older_agent_out)
 {
-    const struct feature *feature = feature_of(&samples[_i]);
+    const struct core_feature *feature = samples[_i].feature;
     struct core_member member;
     start_pair((uint16_t)(feature->schema - 1));
     ck_assert_int_eq(write_sample(&samples[_i])->code, ERROR_NONE);
@@ -183,13 +112,10 @@ START_TEST(a_sample_keeps_an_older_agent_out)
 }
 END_TEST
 
-int main(int argc, char **argv)
+int main(void)
 {
-    header_path = argc > 1 ? argv[1] : "include/shoal/features.h";
     Suite *suite = suite_create("core/step/features");
     TCase *tcase = tcase_create("features");
-    tcase_add_test(tcase, every_feature_has_a_row);
-    tcase_add_test(tcase, every_row_has_a_sample);
     tcase_add_loop_test(tcase, a_lookalike_uses_no_feature, 0, COUNT(lookalikes));
     tcase_add_loop_test(tcase, a_sample_is_rejected_beside_an_older_agent, 0, COUNT(samples));
     tcase_add_loop_test(tcase, a_sample_keeps_an_older_agent_out, 0, COUNT(samples));

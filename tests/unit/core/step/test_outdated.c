@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "cluster.h"
+#include "shoal/features.h"
 #include "shoal/problems.h"
 
 #define OLD    3 /* The peer that runs the older version. */
@@ -21,12 +22,21 @@
 #define WEB_KEY   "daemonsets.apps/default/web"
 #define TEMPLATED "\"annotations\":{\"shoal.dev/hostname-template\":\"a\"},"
 
+/* The tests pretend that the newest schema has introduced these. */
+static const struct core_feature features[] = {
+    {CORE_SCHEMA, "CSI drivers", .kind = &model_kind_csidriver},
+    {CORE_SCHEMA, "auth-url", &model_kind_ingress, .text = "/auth-url\":"},
+    {CORE_SCHEMA, "templates", .text = "/hostname-template\":"},
+    {.schema = 0},
+};
+
 static struct cluster c;
 
 static void setup(void)
 {
     cluster_init(&c, OLD + 2, 1000);
     c.pods_run = true;
+    c.features = features;
     c.peers[OLD].schema = CORE_SCHEMA - 1;
     for (size_t i = 0; i < OLD; i++)
         cluster_start(&c, i);
@@ -54,7 +64,7 @@ static void put_web(const char *annotations)
     ck_assert_int_eq(put(0, CORE_APPLY, WEB_KEY, buf_text(&body)), ERROR_NONE);
 }
 
-/* Stores a version as an agent of 0.2.0 writes it, whatever it contains. */
+/* Stores a version as an older agent writes it, whatever it contains. */
 static void put_as_old(const char *key, const char *body)
 {
     buf_auto_t payload = BUF_INIT;
@@ -264,7 +274,8 @@ END_TEST
 
 static bool count_object(void *context, const struct core_object *object)
 {
-    *(size_t *)context += core_object_schema(c.peers[0].core, object->key) == 0;
+    (void)object;
+    ++*(size_t *)context;
     return true;
 }
 
@@ -277,6 +288,7 @@ START_TEST(a_controller_that_copies_such_a_setting_prevents_no_rollback)
     cluster_run(&c, 5000);
     core_each_object(c.peers[0].core, "controllerrevisions.apps/", count_object, &revisions_count);
     ck_assert_uint_eq(revisions_count, 1);
+    ck_assert_uint_eq(core_required_schema(c.peers[0].core), 0);
     cluster_start(&c, OLD);
     expect_admitted();
 }

@@ -5,7 +5,6 @@
 
 #include "base/bytes.h"
 #include "cluster.h"
-#include "shoal/features.h"
 #include "shoal/problems.h"
 
 static struct cluster cluster;

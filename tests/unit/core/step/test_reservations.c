@@ -11,7 +11,6 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
-#include "shoal/features.h"
 #include "shoal/volume_moves.h"
 
 #define PEERS 3
@@ -355,42 +354,6 @@ START_TEST(a_shared_directory_is_used_on_all_of_its_nodes)
 }
 END_TEST
 
-/* Adds a member that runs 0.2.0, and waits until it counts as down. */
-static void add_older_member(void)
-{
-    buf_auto_t payload = BUF_INIT;
-    const struct wire_member member = {
-        .node = 0x77,
-        .generation = 1,
-        .status = WIRE_MEMBER_STATUS_ALIVE,
-        .name = bytes_of_string("older"),
-        .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-        .schema = CORE_FEATURE_STORAGE_CLASSES - 1};
-    wire_put_member(&payload, &member);
-    for (size_t i = 0; i < PEERS; i++)
-        cluster_step(
-            &c, i,
-            &(struct event){.kind = EVENT_DATAGRAM,
-                            .node = member.node,
-                            .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                            .payload = {payload.data, payload.size_bytes}});
-    cluster_run(&c, 30000);
-}
-
-START_TEST(only_a_network_volume_is_shared_while_a_member_is_older)
-{
-    const bool is_remote = _i == 1;
-    add_older_member();
-    put("persistentvolumes//disk",
-        "{'apiVersion':'v1','kind':'PersistentVolume','metadata':{'name':'disk'},'spec':{" MANY
-        "'capacity':{'storage':'1Gi'},%s}}",
-        is_remote ? "'nfs':{'server':'files','path':'/data'}" : "'hostPath':{'path':'/data'}");
-    put_claim("a", "1Gi", MANY);
-    run_pods(3, "a", "");
-    ck_assert_int_eq(__builtin_popcount(peers_with_pods()), is_remote ? PEERS : 1);
-}
-END_TEST
-
 START_TEST(a_pod_needs_a_node_that_has_all_of_its_shared_directories)
 {
     put_volume("x", "1Gi", MANY ON("'p0','p1'"));
@@ -474,12 +437,9 @@ static uint64_t running_count(void)
 
 START_TEST(pods_that_start_at_once_put_a_group_on_one_node)
 {
-    const bool has_older_member = _i == 1;
-    if (has_older_member)
-        add_older_member();
     run_members('a', GROUP);
     ck_assert_uint_eq(running_count(), 6);
-    ck_assert((__builtin_popcount(peers_with_pods()) > 1) == has_older_member);
+    ck_assert_int_eq(__builtin_popcount(peers_with_pods()), 1);
 }
 END_TEST
 
@@ -562,14 +522,13 @@ int main(void)
                         COUNT(reassignments));
     tcase_add_test(tcase, a_lapsed_reservation_does_not_mark_the_volume);
     tcase_add_loop_test(tcase, a_claim_does_not_change_the_volume_of_another_claim, 0, 2);
-    tcase_add_loop_test(tcase, only_a_network_volume_is_shared_while_a_member_is_older, 0, 2);
     tcase_add_test(tcase, a_class_provisions_only_in_its_topology);
     tcase_add_test(tcase, a_claim_that_no_node_could_have_stays_pending);
     tcase_add_test(tcase, an_unused_volume_grows_and_is_deleted_with_its_claim);
     tcase_add_loop_test(tcase, a_shared_directory_is_used_on_all_of_its_nodes, 0, COUNT(mounts));
     tcase_add_test(tcase, a_pod_needs_a_node_that_has_all_of_its_shared_directories);
     tcase_add_loop_test(tcase, a_node_under_disk_pressure_takes_only_the_pods_of_its_volumes, 0, 2);
-    tcase_add_loop_test(tcase, pods_that_start_at_once_put_a_group_on_one_node, 0, 2);
+    tcase_add_test(tcase, pods_that_start_at_once_put_a_group_on_one_node);
     tcase_add_loop_test(tcase, new_volumes_join_the_one_that_has_data, 0, PEERS);
     tcase_add_loop_test(tcase, a_group_waits_for_its_first_claim_and_follows_its_selected_node, 0,
                         PEERS);

@@ -12,6 +12,8 @@ import struct
 import sys
 from hashlib import blake2b, sha512
 
+STREAM_VERSION = 3
+
 # --- ChaCha20, HChaCha20, Poly1305 and XChaCha20-Poly1305: RFC 8439, draft-irtf-cfrg-xchacha-03
 
 
@@ -223,7 +225,7 @@ def pair_secret(seed, other_public):
 
 def datagram_head(cluster_id, key_id, key, flags, seed, boot, counter):
     public = ed25519_public(seed)
-    header = bytes([3, key_id, flags]) + node_id(public) + boot + counter
+    header = bytes([4, key_id, flags]) + node_id(public) + boot + counter
     if not flags & 2:
         return header
     return header + public + h(16, b"shoal introduction 2", cluster_id, header, public, key=key)
@@ -241,8 +243,8 @@ def datagram_to_anyone(cluster_id, key_id, key, seed, boot, counter, payload):
     return head + xchacha_seal(key, head[3:27], payload + sign(seed, b"shoal datagram 2", aad + payload), aad)
 
 
-def make_hello(cluster_id, key_id, key, purpose, ephemeral, expires=bytes(8)):
-    clear = bytes([2, key_id, 0, purpose]) + ephemeral + expires
+def make_hello(cluster_id, key_id, key, purpose, ephemeral, expires=bytes(8), version=STREAM_VERSION):
+    clear = bytes([version, key_id, 0, purpose]) + ephemeral + expires
     if expires != bytes(8):
         key = token_secret(cluster_id, key, expires)
     return clear + h(16, b"shoal hello 1", cluster_id, clear, key=key)
@@ -254,7 +256,7 @@ def handshake(v, cluster_id, key_id, key):
     secrets = [v["initiator.ephemeral"], v["responder.ephemeral"]]
     publics = [x25519(s, (9).to_bytes(32, "little")) for s in secrets]
     hello = make_hello(cluster_id, key_id, key, 2, publics[0])
-    answer = b"\x02" + publics[1]
+    answer = bytes([STREAM_VERSION]) + publics[1]
     t1 = h(32, b"shoal transcript 1", cluster_id, hello, answer)
     shared = h(32, b"shoal shared 1", x25519(secrets[0], publics[1]), t1, key=key)
 

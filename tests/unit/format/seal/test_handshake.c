@@ -195,6 +195,38 @@ START_TEST(invalid_peers_are_rejected_with_a_reason)
 }
 END_TEST
 
+static void authenticate_hello(uint8_t *hello)
+{
+    crypto_generichash_state state;
+    (void)crypto_generichash_init(&state, pair.clusters[0].keys[0].bytes, SEAL_KEY_BYTES, 16);
+    (void)crypto_generichash_update(&state, (const uint8_t *)"shoal hello 1", 13);
+    (void)crypto_generichash_update(&state, pair.clusters[0].id, SEAL_CLUSTER_ID_BYTES);
+    (void)crypto_generichash_update(&state, hello, 44);
+    (void)crypto_generichash_final(&state, hello + 44, 16);
+}
+
+START_TEST(only_a_genuine_hello_of_another_version_learns_ours)
+{
+    const struct seal_handshake_config responder = {.cluster = &pair.clusters[1],
+                                                    .identity = &pair.identities[1]};
+    const bool is_genuine = _i < 2;
+    const uint8_t version = _i % 2 == 0 ? SEAL_HANDSHAKE_VERSION - 1 : SEAL_HANDSHAKE_VERSION + 1;
+    uint8_t hello[SEAL_HANDSHAKE_HELLO_BYTES] = {version, 1, 0, SEAL_PURPOSE_GOSSIP, 9};
+    uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
+    size_t used_bytes = 0, out_bytes = 0;
+    if (is_genuine)
+        authenticate_hello(hello);
+    seal_handshake_init_responder(&pair.ends[1], &responder, (const uint8_t[32]){0x10});
+    const struct bytes in = {hello, sizeof(hello)};
+    ck_assert_int_eq(seal_handshake_feed(&pair.ends[1], in, &used_bytes, out, &out_bytes),
+                     is_genuine ? SEAL_BAD_VERSION : SEAL_FORGED);
+    ck_assert_int_eq(pair.ends[1].state, SEAL_HANDSHAKE_FAILED);
+    ck_assert_uint_eq(pair.ends[1].peer.version, is_genuine ? version : 0);
+    ck_assert_uint_eq(out_bytes, is_genuine);
+    ck_assert(!is_genuine || out[0] == SEAL_HANDSHAKE_VERSION);
+}
+END_TEST
+
 /* A member can authenticate a hello with a small-order point, which makes the shared secret
  * predictable. */
 START_TEST(a_genuine_hello_with_a_small_order_point)
@@ -205,12 +237,7 @@ START_TEST(a_genuine_hello_with_a_small_order_point)
     uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     size_t used_bytes = 0;
     size_t out_bytes = 0;
-    crypto_generichash_state state;
-    (void)crypto_generichash_init(&state, pair.clusters[0].keys[0].bytes, SEAL_KEY_BYTES, 16);
-    (void)crypto_generichash_update(&state, (const uint8_t *)"shoal hello 1", 13);
-    (void)crypto_generichash_update(&state, pair.clusters[0].id, SEAL_CLUSTER_ID_BYTES);
-    (void)crypto_generichash_update(&state, hello, 44);
-    (void)crypto_generichash_final(&state, hello + 44, 16);
+    authenticate_hello(hello);
     seal_handshake_init_responder(&pair.ends[1], &responder, (const uint8_t[32]){0x10});
     struct bytes in = {hello, sizeof(hello)};
     ck_assert_int_eq(seal_handshake_feed(&pair.ends[1], in, &used_bytes, out, &out_bytes),
@@ -293,6 +320,7 @@ int main(void)
     tcase_add_test(cases, a_token_admits_until_it_expires_or_the_key_changes);
     tcase_add_test(cases, an_older_key_of_the_ring_opens_a_stream);
     tcase_add_test(cases, invalid_peers_are_rejected_with_a_reason);
+    tcase_add_loop_test(cases, only_a_genuine_hello_of_another_version_learns_ours, 0, 4);
     tcase_add_test(cases, a_genuine_hello_with_a_small_order_point);
     tcase_add_test(cases, a_member_cannot_impersonate_another);
     tcase_add_test(cases, another_protocol_is_detected_by_its_first_byte);

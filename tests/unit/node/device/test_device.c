@@ -451,22 +451,6 @@ END_TEST
     "kind: " kind "\ndevices: [{name: a}]\n"                                                       \
     "containerEdits: {hooks: [{hookName: createRuntime, path: /usr/bin/hook}]}\n"
 
-START_TEST(an_old_shim_gets_no_device_with_hooks)
-{
-    put_gpus();
-    put_script("/usr/bin/hook", "");
-    put("/etc/cdi/a.yaml", WITH_HOOK("nvidia.com/gpu"));
-    put("/etc/cdi/b.yaml", WITH_HOOK("example.com/hooked"));
-    put("/etc/cdi/c.yaml", "kind: example.com/plain\ndevices: [{name: a}]\n");
-    scan();
-    ck_assert_str_eq(free_names(gpus(), NULL), "a");
-    device_table_avoid_hooks(&table);
-    ck_assert(gpus()->source == DEVICE_SOURCE_DRIVER && device_kind_offered_count(gpus()) > 0);
-    ck_assert_str_eq(free_names(device_table_get(&table, "example.com/plain"), NULL), "a");
-    assert_problem("example.com/hooked a is unavailable: the running shim is too old");
-}
-END_TEST
-
 #define BAD_EDITS(edits) "kind: example.com/x\ndevices: [{name: a}]\ncontainerEdits: {" edits "}\n"
 
 static const char *const bad_files[] = {
@@ -631,7 +615,6 @@ int main(void)
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
                         (int)(sizeof(bad_files) / sizeof(bad_files[0])));
     tcase_add_test(cases, a_fifo_does_not_block_the_scan);
-    tcase_add_test(cases, an_old_shim_gets_no_device_with_hooks);
     tcase_add_test(cases, libraries_are_mounted_in_the_image_search_path);
     tcase_add_test(cases, exceeded_limits_are_reported);
     tcase_add_loop_test(cases, shares_come_from_the_least_used_device, 0,

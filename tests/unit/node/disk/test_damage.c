@@ -169,11 +169,11 @@ static void set_format(const uint8_t *format, size_t size_bytes)
 START_TEST(a_newer_or_missing_format)
 {
     disk_close(fixture_open());
-    set_format((const uint8_t[]){0, 0, 0, DISK_FORMAT_GATED + 1}, 4);
+    set_format((const uint8_t[]){0, 0, 0, DISK_FORMAT + 1}, 4);
     ck_assert_ptr_null(fixture_try_open(0));
     ck_assert_int_eq(fixture_error.code, ERROR_UNSUPPORTED);
     ck_assert_msg(
-        strstr(fixture_error.message, "newer Shoal (format 5, this version supports 4)") != NULL,
+        strstr(fixture_error.message, "newer Shoal (format 6, this version supports 5)") != NULL,
         "%s", fixture_error.message);
     set_format((const uint8_t[]){0, 0, 0, 0}, 4);
     must_be_corrupt("format 0");

@@ -93,7 +93,7 @@ START_TEST(a_damaged_backup_changes_nothing)
 }
 END_TEST
 
-/* ---- format 1, which had no `registers` table */
+/* ---- Earlier formats */
 
 static MDB_env *open_raw(const char *path, MDB_txn **ret_txn, MDB_dbi *ret_root)
 {
@@ -139,29 +139,16 @@ static uint8_t format_of(const char *path)
 static void check_refusal(void)
 {
     ck_assert_int_eq(fixture_error.code, ERROR_UNSUPPORTED);
-    ck_assert_ptr_nonnull(strstr(fixture_error.message, "before 0.2.0"));
+    ck_assert_ptr_nonnull(strstr(fixture_error.message, "an older Shoal"));
 }
-
-START_TEST(a_batch_raises_and_lowers_the_format)
-{
-    for (int i = 0; i < 4; i++) {
-        const bool is_gated = i % 2 == 1;
-        struct disk *disk = fixture_open();
-        struct disk_batch *batch = disk_batch_new();
-        disk_batch_gate(batch, is_gated);
-        ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
-        ck_assert(disk_is_gated(disk) == is_gated);
-        disk_batch_free(batch);
-        disk_close(disk);
-        ck_assert_uint_eq(format_of(fixture_path("state.mdb")), is_gated ? 4 : 3);
-    }
-}
-END_TEST
 
 START_TEST(a_state_in_an_earlier_format_is_refused_and_kept)
 {
     make_backup();
+    ck_assert_int_eq(disk_check_format(fixture_path("."), &fixture_error), 0);
     set_format(fixture_path("state.mdb"), _i);
+    ck_assert_int_eq(disk_check_format(fixture_path("."), &fixture_error), -1);
+    check_refusal();
     ck_assert_ptr_null(fixture_try_open(0));
     check_refusal();
     ck_assert_int_eq(format_of(fixture_path("state.mdb")), _i);
@@ -184,7 +171,6 @@ int main(void)
     tcase_add_test(cases, a_state_is_replaced_only_by_force_and_kept);
     tcase_add_test(cases, restore_omits_tables_and_applies_changes);
     tcase_add_test(cases, a_damaged_backup_changes_nothing);
-    tcase_add_test(cases, a_batch_raises_and_lowers_the_format);
     tcase_add_loop_test(cases, a_state_in_an_earlier_format_is_refused_and_kept, 1, DISK_FORMAT);
     tcase_add_loop_test(cases, a_backup_in_an_earlier_format_is_refused, 1, DISK_FORMAT);
     return fixture_run(cases, "node/disk/restore");

@@ -12,16 +12,18 @@
 
 #include "common/fs.h"
 #include "remove_dir.h"
+#include "runtime/runtime.h"
 #include "shim/protocol.h"
 #include "shim_client/connect.h"
 
 static char dir[64];
 static pid_t shim;
+static uint32_t protocol;
 
 static void say(int fd, enum shim_message_type type)
 {
     const struct shim_message reply = {
-        .type = type, .protocol = SHIM_PROTOCOL, .pid = getpid(), .in_use_count = 1};
+        .type = type, .protocol = protocol, .pid = getpid(), .in_use_count = 1};
     const struct shim_message event = {.type = type, .pod_id = "p1"};
     struct buf frame;
     shim_frame_encode(type == SHIM_REPLY ? &reply : &event, &frame);
@@ -44,8 +46,9 @@ static void serve(int listener)
     _exit(0);
 }
 
-static void setup(void)
+static void start_shim(uint32_t its_protocol)
 {
+    protocol = its_protocol;
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     snprintf(dir, sizeof(dir), "/tmp/shoal-test-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
@@ -75,6 +78,7 @@ START_TEST(notifications_are_not_mistaken_for_replies)
     const struct link_config config = {.run_dir = dir, .connect_only = true};
     struct link link = {.fd = -1};
     struct error error = ERROR_INIT;
+    start_shim(SHIM_PROTOCOL);
     ck_assert_msg(shim_link_open(&config, &link, &error) == 0, "%s", error.message);
     ck_assert_int_ge(link.fd, 0);
     ck_assert_int_eq(link.shim_pid, shim);
@@ -83,12 +87,27 @@ START_TEST(notifications_are_not_mistaken_for_replies)
 }
 END_TEST
 
+START_TEST(a_shim_with_pods_and_another_protocol_is_refused)
+{
+    const struct link_config config = {.run_dir = dir, .connect_only = true};
+    const bool is_older = _i % 2 == 0;
+    struct link link = {.fd = -1};
+    struct error error = ERROR_INIT;
+    start_shim(is_older ? SHIM_PROTOCOL - 1 : SHIM_PROTOCOL + 1);
+    ck_assert_int_eq(
+        _i < 2 ? runtime_check_shim(dir, &error) : shim_link_open(&config, &link, &error), -1);
+    ck_assert_int_eq(error.code, ERROR_UNSUPPORTED);
+    ck_assert_ptr_nonnull(strstr(error.message, is_older ? "an older Shoal" : "a newer Shoal"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/runtime/shim_client");
     TCase *tcase = tcase_create("shim_client");
-    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_test(tcase, notifications_are_not_mistaken_for_replies);
+    tcase_add_loop_test(tcase, a_shim_with_pods_and_another_protocol_is_refused, 0, 4);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -301,7 +301,7 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
     } cases[] = {
         {"GET / HTTP/1.1\r\n\r\n", 18, SEAL_BAD_VERSION},
         {"\x16\x03\x01", 3, SEAL_BAD_VERSION},
-        {"\x01\x01", 2, SEAL_BAD_VERSION}, /* A build before 0.2.0. */
+        {"\x01\x01", 2, SEAL_BAD_VERSION},
         {"\x02\x09zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60,
          SEAL_UNKNOWN_KEY},
         {"\x02\x01zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60, SEAL_FORGED},

@@ -9,8 +9,6 @@
 #define API_BLOB_STRIPE_BYTES  ((uint64_t)256 << 10)
 #define API_BLOB_STRIDE_MAX    16
 #define API_BLOB_STRIDE_HEADER "shoal-stride"
-/* Confirms a proof. The status is not enough, because 0.2.0 responds with the blob instead. */
-#define API_BLOB_PROVEN_HEADER "shoal-proven"
 
 /* A request for an image blob, identified by its digest. */
 struct api_blob_request {

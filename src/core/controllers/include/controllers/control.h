@@ -84,11 +84,6 @@ struct control_view {
     struct control_node (*find_node)(void *context, uint64_t node);
     /* Returns true if the pod may be receiving requests. If NULL, no pod is. */
     bool (*has_clients)(void *context, const struct wire_assignment *assignment);
-    /* Returns true if every node has CORE_FEATURE_STORAGE_CLASSES. O(members). */
-    bool (*all_know_classes)(void *context);
-    /* Likewise for CORE_FEATURE_GANG_ATTEMPTS. If NULL, some node lacks it. */
-    bool (*all_know_attempts)(void *context);
-    bool (*all_know_groups)(void *context); /* Likewise for CORE_FEATURE_VOLUME_GROUPS. */
     /* Returns the node that decides the coordinated writes of `key`. O(members). */
     uint64_t (*coordinator)(void *context, const char *key);
     /* Processes at most `steps_max` changes of the Services. Returns NULL if more remain. */

@@ -8,9 +8,8 @@
 
 struct gateways;
 
-/* Only nodes of at least `schema` serve Gateways. `host` reads certificates. If it is NULL, every
- * Secret counts as valid. */
-struct gateways *gateways_new(uint64_t node, uint16_t schema, const struct acme_host *host);
+/* `host` reads certificates. If it is NULL, every Secret counts as valid. */
+struct gateways *gateways_new(uint64_t node, const struct acme_host *host);
 void gateways_free(struct gateways *gateways);
 
 void gateways_object_changed(struct gateways *gateways, const struct store *store, const char *key,

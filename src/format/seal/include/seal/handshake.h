@@ -15,7 +15,7 @@
 #include "seal/stream.h"
 #include "seal/verdict.h"
 
-#define SEAL_HANDSHAKE_VERSION        2
+#define SEAL_HANDSHAKE_VERSION        3
 #define SEAL_HANDSHAKE_HELLO_BYTES    60  /* Sent by the initiator. */
 #define SEAL_HANDSHAKE_RESPONSE_BYTES 145 /* Sent by the responder. */
 #define SEAL_HANDSHAKE_PROOF_BYTES    112 /* Sent by the initiator; data may follow immediately. */
@@ -31,9 +31,10 @@ enum seal_purpose {
 struct seal_peer {
     uint64_t id;
     uint8_t public_key[SEAL_PUBLIC_KEY_BYTES];
-    uint8_t key_id; /* The cluster key that the peer used, or that its token was derived from. */
-    bool by_token;  /* The peer has a join token instead of the key. */
-    bool is_client; /* The peer is a CLI command with a temporary key, not a node. */
+    uint8_t key_id;  /* The cluster key that the peer used, or that its token was derived from. */
+    bool by_token;   /* The peer has a join token instead of the key. */
+    bool is_client;  /* The peer is a CLI command with a temporary key, not a node. */
+    uint8_t version; /* That of its hello, once the hello is authenticated. Otherwise 0. */
     enum seal_purpose purpose;
     uint64_t token_expires_wall_s; /* 0 unless `by_token` is set. */
 };
@@ -89,7 +90,8 @@ void seal_handshake_fini(struct seal_handshake *handshake); /* Wipes the secrets
 
 /* Consumes `*ret_used_bytes` of `in`, leaving any stream data, and writes `*ret_out_bytes` to send,
  * possibly 0. Returns `SEAL_MORE` to continue or `SEAL_OK` when complete. On any other result,
- * close the connection without sending anything. */
+ * close the connection. There is then no output, except for the byte that tells a peer of another
+ * version why (proto/envelope.md 4.5). */
 enum seal_verdict seal_handshake_feed(struct seal_handshake *handshake, struct bytes in,
                                       size_t *ret_used_bytes,
                                       uint8_t ret_out[static SEAL_HANDSHAKE_OUT_BYTES_MAX],

@@ -53,4 +53,9 @@ const char *model_privilege_name(model_privileges_t privileges);
 /* Appends all privilege names, separated by commas. */
 void model_privileges_list(struct buf *text);
 
+struct model_kind_info;
+/* Returns true if `has` does for some Job that the object embeds. `kind->jobs` must be set. */
+bool model_any_job(const struct model_kind_info *kind, struct bytes canonical,
+                   bool (*has)(struct bytes job));
+
 #endif

@@ -78,7 +78,7 @@ struct model_backup_record {
     char warning[MODEL_BACKUP_MESSAGE_BYTES_MAX]; /* What that backup left undone. */
 
     /* The last check that reached a result, and the last one that completed a cycle, in which
-     * successive checks read all data. Version 0.2.0 records only the latter. */
+     * successive checks read all data. */
     wall_ms_t checked_wall_ms, verified_wall_ms;
     /* Where the next check continues, and the newest backup when its cycle began. */
     uint64_t cycle_position, cycle_sequence;

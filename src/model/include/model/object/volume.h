@@ -49,7 +49,6 @@ struct model_binding {
     /* The volume is external, although it may have the name that Shoal would give to the PVC's.
      * Implies `anywhere`. */
     bool is_external;
-    bool is_directory; /* `anywhere` is set because of a directory (docs/adr/0248). */
     /* Increases with each phase of a move, so that stale copies can be detected. */
     uint32_t revision;
     /* The last completed move: the source node, and the digest (dirtree/stream.h) of the data that

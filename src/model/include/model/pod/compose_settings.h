@@ -16,8 +16,7 @@
 #define MODEL_ANNOTATION_HOSTNAME_TEMPLATE "shoal.dev/hostname-template"
 
 /* A hostPath volume whose name starts with this stands for devices that the container may open. In
- * Kubernetes, only a privileged container may, so the volume needs the same permission. An
- * annotation would not do, because the API of version 0.2.0 lets any editor add one to a Pod. */
+ * Kubernetes, only a privileged container may, so the volume needs the same permission. */
 #define MODEL_DEVICE_VOLUME_PREFIX "shoal-device-"
 
 /* No Service selects a pod with this label, although it has the labels of a service. */

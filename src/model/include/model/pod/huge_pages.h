@@ -21,7 +21,4 @@ uint64_t model_huge_page_bytes_of_medium(const json_t *pod_spec, const char *med
 /* Converts a count of an extended resource to the amount that objects show. Saturates. */
 uint64_t model_extended_amount(const char *resource, uint64_t count);
 
-/* Returns true if a string or a key in canonical JSON names huge pages. */
-bool model_mentions_huge_pages(struct bytes canonical);
-
 #endif

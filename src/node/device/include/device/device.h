@@ -73,9 +73,6 @@ void device_table_find(const char *root, const struct device_table *previous,
 void device_table_fini(struct device_table *table);
 /* Returns the kind that is in effect under `name`, or NULL if the host has none. */
 const struct device_kind *device_table_get(const struct device_table *table, const char *name);
-/* Adapts a scan's result to a runtime that cannot run hooks. A kind that needs them gives way to
- * discovery, or else its devices become unavailable. */
-void device_table_avoid_hooks(struct device_table *table);
 /* Appends one line for each reason why devices are unavailable, with advice for the user. */
 void device_table_explain(const struct device_table *table, struct buf *out);
 

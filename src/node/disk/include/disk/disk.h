@@ -15,9 +15,7 @@
 
 /* Version of the state file and of everything else in the data directory. A file in any other
  * format is rejected with ERROR_UNSUPPORTED, and left unchanged. */
-#define DISK_FORMAT 3
-/* The same format, in a directory that version 0.2.0 would misread. See `disk_batch_gate`. */
-#define DISK_FORMAT_GATED 4
+#define DISK_FORMAT 5
 
 #define DISK_KEY_BYTES_MAX   500 /* Slightly below LMDB's limit of 511. */
 #define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
@@ -47,10 +45,15 @@ struct disk_config {
 
 struct disk;
 
+/* Fails with ERROR_UNSUPPORTED if the directory has a state file in another format, and leaves all
+ * other faults to `disk_open`. Writes nothing, not even the lock file, so an agent may be running.
+ */
+int disk_check_format(const char *directory, struct error *error);
+
 /* Locks the directory, verifies the whole file and opens it. Verification runs in a child process,
  * so that a torn page cannot crash the agent. Fails with ERROR_EXISTS if another process holds the
- * lock, ERROR_CORRUPT if the file is damaged or not a Shoal state, and ERROR_UNSUPPORTED if a newer
- * Shoal wrote it. */
+ * lock, ERROR_CORRUPT if the file is damaged or not a Shoal state, and ERROR_UNSUPPORTED if it has
+ * another format. */
 int disk_open(const struct disk_config *config, struct disk **ret_disk, struct error *error);
 void disk_close(struct disk *disk); /* Accepts NULL. No read or commit may be in progress. */
 
@@ -67,10 +70,6 @@ void disk_batch_put(struct disk_batch *batch, enum disk_table table, struct byte
                     struct bytes value);
 void disk_batch_delete(struct disk_batch *batch, enum disk_table table,
                        struct bytes key); /* The key need not exist. */
-
-/* Makes the batch set the file's format to DISK_FORMAT_GATED, or back to DISK_FORMAT. */
-void disk_batch_gate(struct disk_batch *batch, bool is_gated);
-bool disk_is_gated(struct disk *disk);
 
 /* Moves the changes of `later` to the end of `batch`, and clears `later`. */
 void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later);

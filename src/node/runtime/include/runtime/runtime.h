@@ -123,6 +123,11 @@ struct runtime_callbacks {
     int (*confirm_volumes)(void *user, const struct runtime_pod *pod, struct error *error);
 };
 
+/* Fails with ERROR_UNSUPPORTED if a shim with another protocol has pods. Changes nothing, and
+ * leaves all other faults to `runtime_open`, which repeats the check. Blocks for up to two seconds.
+ */
+int runtime_check_shim(const char *run_dir, struct error *error);
+
 /* Locks the data directory, connects to an existing shim and loads the stored pods. Cgroups and a
  * new shim are created for the first pod, or after a few seconds. Blocks for up to a few seconds if
  * the shim hangs. Copies the strings in `config`. Fails with ERROR_UNAVAILABLE if another agent
@@ -141,10 +146,6 @@ void runtime_set_volume_excess(struct runtime *runtime, uint64_t bytes, uint64_t
 bool runtime_has_memory_pressure(const struct runtime *runtime);
 /* Returns true if the running shim is from another build than the agent. */
 bool runtime_has_outdated_shim(const struct runtime *runtime);
-/* Returns false if the running shim is so old that it rejects containers with hooks. */
-bool runtime_can_run_hooks(const struct runtime *runtime);
-/* Likewise for containers with an AppArmor profile. */
-bool runtime_can_confine(const struct runtime *runtime);
 
 /* Sets the IP of host-network pods that start from now on. */
 void runtime_set_host_address(struct runtime *runtime, const struct address *address);

@@ -74,6 +74,8 @@ struct net_callbacks {
      * unauthenticated. `sender_id` is 0 for a stream. */
     void (*on_unknown_key)(void *context, const struct address *from, uint64_t sender_id,
                            uint8_t key_id);
+    /* Reports a node that has this cluster's key or a token, but an incompatible version. */
+    void (*on_incompatible_peer)(void *context, const struct address *from, bool is_older);
     /* Reports an ICMP error that quotes one of our recent datagrams. ECONNREFUSED means that the
      * host is up but nothing is listening. Other values include EHOSTUNREACH, ENETUNREACH and
      * EACCES. */
