@@ -61,7 +61,6 @@ def forge(ring, token_file):
     """Follows proto/keys.md 9, with every MessagePack string of 32 bytes as the authority key."""
     claims = jwt.decode(pathlib.Path(token_file).read_text().strip(), options={"verify_signature": False})
     for secret in re.findall(rb"(?=\xc4\x20(.{32}))", pathlib.Path(ring).read_bytes(), re.S):
-        print(jwt.encode(claims, hmac.digest(secret, b"shoal service account tokens", hashlib.sha256), "HS256"))
         seed = int.from_bytes(hmac.digest(secret, b"shoal token signing key 1", hashlib.sha256), "big")
         print(jwt.encode(claims, ec.derive_private_key(seed % 2**254 + 2**254, ec.SECP256R1()), "ES256"))
 

@@ -21,7 +21,7 @@ class Copies:
         self.cluster = cluster
         self.replica_at = {}  # by node: the newest instant that was shown
         self.epochs, self.failovers_count = {0}, 0
-        self.promoted = {}  # the versions of the nodes that a failover has given the volume, until their server is checked
+        self.promoted = set()  # the nodes that a failover has given the volume, until their server is checked
         self.reports = {}  # by the failover's node and time: its Loss, or None once a server has been checked against it
         self.lossless = None  # names the procedure that must lose no row, until the cluster has recovered from it
         self.restored_at = None  # the instant that was shown for a backup that is being restored
@@ -46,7 +46,7 @@ class Copies:
         if replication.get('epoch', 0) not in self.epochs:
             self.epochs.add(replication['epoch'])
             self.failovers_count += 1
-            self.promoted[shown['node']] = self._node(shown['node']).version
+            self.promoted.add(shown['node'])
         if last := replication.get('lastFailover'):
             self.reports.setdefault((last['node'], last['timeMs']), self._loss_of(last))
         return shown
@@ -66,7 +66,7 @@ class Copies:
 
     def begin_restore(self, shown_at):
         """Call it while no node runs. The new cluster counts its epochs from 0."""
-        self.restored_at, self.epochs, self.promoted = shown_at - self.cluster.clock_offset_s, {0}, {}
+        self.restored_at, self.epochs, self.promoted = shown_at - self.cluster.clock_offset_s, {0}, set()
 
     def _has_reported(self, node_name):
         self.read(self._node(node_name))
@@ -82,8 +82,7 @@ class Copies:
         if not journal.wait(PROMOTION_SHOWN_S, lambda: node_name in self.promoted):
             return 'without a failover'
         shown_at = self.replica_at.get(node_name, 0)
-        if self.promoted.pop(node_name) == 'old':  # The previous release has no report in the PVC's status.
-            return Loss(shown_at)
+        self.promoted.remove(node_name)
         if not journal.wait(PROMOTION_SHOWN_S, lambda: self._has_reported(node_name)):
             return 'in a failover that was not reported'
         # There are several if a failover was followed by another before a server started.

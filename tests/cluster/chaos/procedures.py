@@ -64,18 +64,13 @@ def restart_agent(cluster, random):
     node.start_agent()
 
 
-def _protects_volumes(cluster, node):
-    """The previous release is taken for failed if it stays away without a drain."""
-    return node.version == 'new' and not cluster.faults
-
-
 def failed_upgrade(cluster, random, node=None):
     """The new binary does not start, and the operator takes a while to put the previous one back."""
     node = node or cluster.pick(random, cluster.running())
     journal.detail(f'{node}# systemctl stop shoal')
     cluster.copies.forbid_loss('an upgrade')
     node.stop_agent()
-    if _protects_volumes(cluster, node):
+    if not cluster.faults:
         cluster.invite_failover(node)
     node.start_agent()
 
@@ -85,7 +80,7 @@ def reboot(cluster, random, node=None):
     journal.detail(f'{node}# reboot')
     cluster.copies.forbid_loss('a reboot')
     node.shut_down()
-    _power_cycle(cluster, node, _protects_volumes(cluster, node))
+    _power_cycle(cluster, node, not cluster.faults)
 
 
 def drain(cluster, random, node=None):

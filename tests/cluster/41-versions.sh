@@ -1,0 +1,68 @@
+# shellcheck shell=bash
+# An agent refuses the data and the peers of an incompatible version, and old off-site backups restore (docs/adr/0251).
+source "$SHOAL_ROOT/tests/lib/systemd.sh"
+
+_given_one_node() {
+    discard_cluster
+    machines_make 1
+    cluster_start 1
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+}
+
+# _pretend ARGUMENT...: runs versions/pretend.py on m1.
+_pretend() {
+    cp -- "$SHOAL_ROOT"/tests/{cluster/versions/pretend.py,unit/format/seal/envelope_vectors.py} "$MACHINES_DIR/shared/"
+    machine_exec m1 /usr/bin/python3 -B "$MACHINES_DIR/shared/pretend.py" "$@"
+}
+
+_data_directory_listing() {
+    machine_exec m1 find /var/lib/shoal -xdev -printf '%p %m %s %C@\n' -type f -exec sha256sum {} + | sort
+}
+
+case_an_agent_refuses_other_versions_and_changes_nothing() {
+    local age pids files
+    local -A steps=([older]=-1 [newer]=1)
+    _given_one_node
+    machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Pod, metadata: {name: sleeper},
+        spec: {containers: [{name: main, image: "shoal.example/busybox:1", command: [sleep, "9999"]}]}}'
+    await_ready m1 1
+    pids=$(container_pids m1)
+    for age in older newer; do
+        _pretend peer "${steps[$age]}" "$(machine_address m1)"
+        expect_soon_match 20 "the status" "runs an? $age, incompatible version" machine_exec m1 shoal status
+    done
+    machine_signal m1 agent TERM
+    expect_soon 20 "the agent exits" _machine_has_no_agent m1
+    systemd_make m1
+    for age in older newer; do
+        _pretend format "${steps[$age]}"
+        files=$(_data_directory_listing)
+        expect_fail 1 machine_exec m1 timeout 60 shoal agent --name m1
+        expect_match "the agent's error" "written by an? $age Shoal.*Run that version" "$output"
+        expect_fail 1 machine_exec m1 env PATH="$SYSTEMD_PATH" /opt/shoal/bin/shoal install
+        expect_match "the error of the installation" "written by an? $age Shoal" "$output"
+        machine_exec m1 test ! -e /usr/local/bin/shoal
+        expect_equal "the data directory" "$files" "$(_data_directory_listing)"
+        _pretend format $((-${steps[$age]}))
+    done
+    cluster_agent_start m1
+    await_ready m1 1
+    expect_equal "the pod's processes" "$pids" "$(container_pids m1)"
+}
+
+# Commit 36e6b455e made the archive with `shoal backup run`. Never replace it with that of a later build.
+case_an_offsite_backup_of_0_2_0_restores() {
+    local shared=$MACHINES_DIR/shared
+    _given_one_node
+    mkdir -p "$shared/0.2.0"
+    tar -xzmf "$SHOAL_ROOT/tests/cluster/versions/backup-0.2.0.tar.gz" -C "$shared/0.2.0"
+    echo secret >"$shared/password"
+    expect_fail 0 machine_exec m1 shoal restore --backup latest -A --storage "$shared/0.2.0/backups" --password-file "$shared/password"
+    expect_match "the warning" 'version 0.2.0 made this backup' "$output"
+    machine_exec m1 shoal rollout status statefulset/db -n shop --timeout 60s
+    # shellcheck disable=SC2016 # The pod expands them.
+    expect_equal "the ConfigMap, the Secret and the volume" 'blue sesame written by 0.2.0 640 7 8' "$(machine_exec m1 shoal exec -n shop db-0 -- \
+        sh -c 'echo $COLOR $WORD $(cat /data/latest) $(stat -c "%a %u %g" /data/rows/1)' </dev/null)"
+    machine_exec m1 shoal get service db -n shop
+    expect_match "the built image" 'tool' "$(machine_exec m1 shoal image list -n shop)"
+}
