@@ -15,9 +15,3 @@ void seal_mac(const uint8_t key[static SEAL_DIGEST_BYTES], struct bytes data,
                    "the MAC and its key must have the digest's size");
     (void)crypto_auth_hmacsha256(ret_mac, data.data, data.size_bytes, key);
 }
-
-bool seal_mac_equal(const uint8_t a[static SEAL_DIGEST_BYTES],
-                    const uint8_t b[static SEAL_DIGEST_BYTES])
-{
-    return sodium_memcmp(a, b, SEAL_DIGEST_BYTES) == 0;
-}

@@ -81,7 +81,7 @@ static int load_default_profile(struct error *error)
                                                     "see the agent's log");
 }
 
-bool runtime_has_app_armor(void)
+static bool host_has_app_armor(void)
 {
     char enabled[4] = "";
     (void)file_read_string(AT_FDCWD, APP_ARMOR_ENABLED, enabled, sizeof(enabled));
@@ -90,7 +90,7 @@ bool runtime_has_app_armor(void)
 
 static int prepare_app_armor(const char *name, struct error *error)
 {
-    if (!runtime_has_app_armor())
+    if (!host_has_app_armor())
         return error_set(error, ERROR_UNSUPPORTED,
                          "Cannot enforce AppArmor: AppArmor is not enabled on the host");
     if (is_profile_loaded(name))

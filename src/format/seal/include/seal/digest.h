@@ -16,8 +16,5 @@ void seal_digest(struct bytes data, uint8_t ret_digest[static SEAL_DIGEST_BYTES]
 /* Computes HMAC-SHA-256 (RFC 2104). */
 void seal_mac(const uint8_t key[static SEAL_DIGEST_BYTES], struct bytes data,
               uint8_t ret_mac[static SEAL_DIGEST_BYTES]);
-/* Compares in constant time. */
-bool seal_mac_equal(const uint8_t a[static SEAL_DIGEST_BYTES],
-                    const uint8_t b[static SEAL_DIGEST_BYTES]);
 
 #endif

@@ -184,7 +184,6 @@ void runtime_shutdown(struct runtime *runtime, uint32_t grace_ms, void (*on_done
 int runtime_try_users(const char *data_dir, struct error *error);
 /* Returns true if the kernel can make a tree of mounts read-only (Linux 5.12). */
 bool runtime_has_recursive_read_only(void);
-bool runtime_has_app_armor(void);
 /* Returns the `users_base` of an existing pod, or picks one for a pod that is about to start. Fails
  * with ERROR_LIMIT if no ID range is free. Takes O(pods) and reads the host's account files. */
 int runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *ret_base,
