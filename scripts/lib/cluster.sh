@@ -194,6 +194,7 @@ container_pids() {
         [[ ! /proc/$pid/ns/pid -ef $own ]] || continue
         # Skip the nsenter process of machine_exec, which stays in the host's PID namespace.
         [[ ! /proc/$pid/ns/pid -ef /proc/self/ns/pid ]] || continue
+        [[ -e /proc/$pid/ns/pid ]] || continue # A process that has just exited matches no namespace.
         printf '%s %s\n' "$pid" "$(_process_birth "$pid")"
     done
 }
