@@ -53,7 +53,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # The upgrade tests build the previous release from the history.
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2 # For kubectl, Helm, Go and actionlint.
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test release "$PART"
