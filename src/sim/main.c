@@ -152,8 +152,8 @@ static FILE *open_output(const char *path)
 static int bad_faults(const char *value)
 {
     (void)fprintf(stderr,
-                  "shoal-sim: --faults: '%s' is not swarm, all, none or a list of kinds; see shoal "
-                  "sim --help\n",
+                  "shoal-sim: --faults: '%s' is not swarm, all, none or a list of kinds; see "
+                  "shoal-sim --help\n",
                   value);
     return 2;
 }
