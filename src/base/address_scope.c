@@ -10,10 +10,7 @@ struct network {
     enum address_scope scope;
 };
 
-#define IPV4(a, b, c, d)                                                                           \
-    {                                                                                              \
-        0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, (a), (b), (c), (d)                               \
-    }
+#define IPV4(a, b, c, d) {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, (a), (b), (c), (d)}
 
 static const struct network networks[] = {
     {IPV4(127, 0, 0, 0), 96 + 8, ADDRESS_SCOPE_LOOPBACK},

@@ -107,7 +107,7 @@ bool sim_await_quiet(struct sim *sim, const char *when)
 
 static void settle(struct sim *sim)
 {
-    static void (*const checks[])(struct sim * sim) = {
+    static void (*const checks[])(struct sim *sim) = {
         check_settled,   leases_check,       check_watches,  check_one_death,   check_rollouts,
         check_priority,  check_undo,         check_canary,   check_drains,      check_alone,
         check_services,  check_duplicates,   check_copies,   check_counter,     check_clocks,

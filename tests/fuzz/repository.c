@@ -98,7 +98,7 @@ static void fuzz_s3_response(struct bytes input, struct buf *scratch)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const targets[])(struct bytes input, struct buf * scratch) = {
+    static void (*const targets[])(struct bytes input, struct buf *scratch) = {
         fuzz_tree, fuzz_index, fuzz_pack_header, fuzz_document, fuzz_key_file, fuzz_s3_response};
     struct buf scratch = BUF_INIT;
     if (codec.compressor == NULL)

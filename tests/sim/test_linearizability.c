@@ -8,27 +8,18 @@
 
 #define NEVER LINEAR_NO_RESPONSE
 #define READ(call, ret, n, t)                                                                      \
-    {                                                                                              \
-        .kind = LINEAR_READ, .call_us = (call), .return_us = (ret), .sequence = (n), .tag = (t)    \
-    }
+    {.kind = LINEAR_READ, .call_us = (call), .return_us = (ret), .sequence = (n), .tag = (t)}
 #define WRITE(call, ret, n, t)                                                                     \
-    {                                                                                              \
-        .kind = LINEAR_WRITE, .call_us = (call), .return_us = (ret), .sequence = (n), .tag = (t)   \
-    }
-#define MAYBE(call)                                                                                \
-    {                                                                                              \
-        .kind = LINEAR_MAYBE, .call_us = (call), .return_us = NEVER                                \
-    }
+    {.kind = LINEAR_WRITE, .call_us = (call), .return_us = (ret), .sequence = (n), .tag = (t)}
+#define MAYBE(call) {.kind = LINEAR_MAYBE, .call_us = (call), .return_us = NEVER}
 #define MAYBE_FROM(call, from)                                                                     \
-    {                                                                                              \
-        .kind = LINEAR_MAYBE, .call_us = (call), .return_us = NEVER, .checks = true,               \
-        .expected = (from)                                                                         \
-    }
-#define DELETE(call, ret)                                                                          \
-    {                                                                                              \
-        .kind = LINEAR_DELETE, .call_us = (call), .return_us = (ret)                               \
-    }
-#define BIG LINEAR_JUMP_MIN
+    {.kind = LINEAR_MAYBE,                                                                         \
+     .call_us = (call),                                                                            \
+     .return_us = NEVER,                                                                           \
+     .checks = true,                                                                               \
+     .expected = (from)}
+#define DELETE(call, ret) {.kind = LINEAR_DELETE, .call_us = (call), .return_us = (ret)}
+#define BIG               LINEAR_JUMP_MIN
 
 static const struct {
     const char *what;

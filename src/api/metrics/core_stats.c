@@ -4,10 +4,7 @@
 #include "core_stats.h"
 
 #define STAT_INFO(field, name, gauge, help)                                                        \
-    {                                                                                              \
-        name, help, gauge, offsetof(struct core_stats, field),                                     \
-            sizeof(((struct core_stats *)0)->field)                                                \
-    }
+    {name, help, gauge, offsetof(struct core_stats, field), sizeof(((struct core_stats *)0)->field)}
 #define COUNTER(field, name, help) STAT_INFO(field, name, false, help)
 #define GAUGE(field, name, help)   STAT_INFO(field, name, true, help)
 

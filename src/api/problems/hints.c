@@ -57,7 +57,7 @@ static bool expand(const char *template, size_t size_bytes, const struct hint_na
 {
     for (size_t i = 0; i < size_bytes; i++) {
         if (template[i] != '{') {
-            buf_append_byte(text, (uint8_t) template[i]);
+            buf_append_byte(text, (uint8_t)template[i]);
             continue;
         }
         const struct bytes placeholder = {(const uint8_t *)template + i + 1,

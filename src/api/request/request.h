@@ -171,8 +171,8 @@ struct api_request {
     bool too_large;
     const char *malformed; /* Why the URL is invalid, or NULL. */
     bool keep_alive;
-    bool fetched;   /* The object has been fetched from its coordinator. */
-    bool is_cached; /* The cache of an unreplicated kind has what the request reads. */
+    bool fetched;              /* The object has been fetched from its coordinator. */
+    bool is_cached;            /* The cache of an unreplicated kind has what the request reads. */
     bool fetched_definition;   /* Likewise, for the definition of a custom resource. */
     struct write *write;       /* See write/stages.h; NULL if it is not writing. */
     size_t held_bytes;         /* An estimate of the objects that it holds while it waits. */

@@ -240,12 +240,12 @@ bool snapshot_each(struct api *api, struct snapshot *snapshot, const struct reso
                    const struct view *view, struct list_cursor *cursor, list_item add,
                    void *context)
 {
-    static bool (*const stages[SNAPSHOT_DONE])(struct slice *
-                                               slice) = {[SNAPSHOT_OPENING] = choose_position,
-                                                         [SNAPSHOT_SCANNING] = scan,
-                                                         [SNAPSHOT_CLOSING] = render_missing,
-                                                         [SNAPSHOT_RESTORING] = restore,
-                                                         [SNAPSHOT_VERIFYING] = verify};
+    static bool (*const stages[SNAPSHOT_DONE])(struct slice *slice) = {
+        [SNAPSHOT_OPENING] = choose_position,
+        [SNAPSHOT_SCANNING] = scan,
+        [SNAPSHOT_CLOSING] = render_missing,
+        [SNAPSHOT_RESTORING] = restore,
+        [SNAPSHOT_VERIFYING] = verify};
     struct slice slice = {.api = api,
                           .snapshot = snapshot,
                           .path = path,

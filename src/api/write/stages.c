@@ -30,13 +30,22 @@ static const struct state_row write_states[] = {
 
 /* The initializer of an array of the values that a commit no longer needs. */
 #define DOCUMENTS_OF(write)                                                                        \
-    {                                                                                              \
-        &(write)->current, &(write)->converted, &(write)->body, &(write)->document,                \
-            &(write)->config, &(write)->live, &(write)->unmutated, &(write)->managers,             \
-            &(write)->draft, &(write)->status.config, &(write)->status.shown,                      \
-            &(write)->status.stored, &(write)->status.written, &(write)->status.next,              \
-            &(write)->question.object, &(write)->question.old_object                               \
-    }
+    {&(write)->current,                                                                            \
+     &(write)->converted,                                                                          \
+     &(write)->body,                                                                               \
+     &(write)->document,                                                                           \
+     &(write)->config,                                                                             \
+     &(write)->live,                                                                               \
+     &(write)->unmutated,                                                                          \
+     &(write)->managers,                                                                           \
+     &(write)->draft,                                                                              \
+     &(write)->status.config,                                                                      \
+     &(write)->status.shown,                                                                       \
+     &(write)->status.stored,                                                                      \
+     &(write)->status.written,                                                                     \
+     &(write)->status.next,                                                                        \
+     &(write)->question.object,                                                                    \
+     &(write)->question.old_object}
 
 bool write_keep(json_t **member, json_t *value)
 {

@@ -45,10 +45,7 @@ struct write_stage {
      * the write, usually with an error response. */
     bool (*run)(struct write *write);
 };
-#define WRITE_STAGES_END                                                                           \
-    {                                                                                              \
-        WRITE_FINISHED, NULL                                                                       \
-    }
+#define WRITE_STAGES_END {WRITE_FINISHED, NULL}
 
 /* A place to resume at. The warnings of later stages are withdrawn. */
 struct write_position {

@@ -11,10 +11,9 @@
      .value = "local|majority|all",                                                                \
      .help = "Wait until the write is on disk locally, on a majority of known nodes,\n"            \
              "or also on all live nodes (default: local)"},                                        \
-    {                                                                                              \
-        .name = "ack-timeout", .value = "SECONDS",                                                 \
-        .help = "Time to wait for acknowledgments (default: 10)"                                   \
-    }
+        {.name = "ack-timeout",                                                                    \
+         .value = "SECONDS",                                                                       \
+         .help = "Time to wait for acknowledgments (default: 10)"}
 
 /* Appends "&ack=...&ackTimeout=..." for the options that were given, starting with `first` instead
  * of '&'. Fails with ERROR_INVALID. */

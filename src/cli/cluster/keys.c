@@ -253,10 +253,9 @@ static int run_rotate(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 #define OPTION_KEY_TIMEOUT                                                                         \
-    {                                                                                              \
-        .name = "timeout", .value = "DURATION",                                                    \
-        .help = "Time to wait for the nodes (default: " TIMEOUT_TEXT ")"                           \
-    }
+    {.name = "timeout",                                                                            \
+     .value = "DURATION",                                                                          \
+     .help = "Time to wait for the nodes (default: " TIMEOUT_TEXT ")"}
 
 static const struct cli_option rotate_options[] = {
     OPTION_KEY_TIMEOUT,

@@ -26,21 +26,17 @@
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_@"
 
 #define OPTION_ACCESS                                                                              \
-    {                                                                                              \
-        .name = "access", .value = "NAME",                                                         \
-        .help = "Credential to use (default: " ACCESS_DEFAULT ", created if missing)"              \
-    }
+    {.name = "access",                                                                             \
+     .value = "NAME",                                                                              \
+     .help = "Credential to use (default: " ACCESS_DEFAULT ", created if missing)"}
 #define OPTION_DNS_NAME                                                                            \
-    {                                                                                              \
-        .name = "dns-name", .value = "NAME[:PORT]",                                                \
-        .help = "DNS name for the context \"" SHARED_NAME                                          \
-                "\" (default: shoal.internal:" PORT_DEFAULT ")"                                    \
-    }
+    {.name = "dns-name",                                                                           \
+     .value = "NAME[:PORT]",                                                                       \
+     .help = "DNS name for the context \"" SHARED_NAME "\" (default: shoal.internal:" PORT_DEFAULT \
+             ")"}
 
 #define OPTION_OIDC                                                                                \
-    {                                                                                              \
-        .name = "oidc", .help = "Log in through the identity provider instead of using a token"    \
-    }
+    {.name = "oidc", .help = "Log in through the identity provider instead of using a token"}
 
 /* Gets a new token for the credential, creating the default credential if necessary. */
 static int get_token(struct client *client, const char *name, json_t **ret_access,

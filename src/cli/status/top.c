@@ -305,7 +305,7 @@ static int run(struct top *top)
                                   &top->objects, &error) < 0;
     if (failed)
         return cli_fail(top->cli, &error);
-    void (*add_item)(struct top * top, const json_t *item) =
+    void (*add_item)(struct top *top, const json_t *item) =
         top->kind == &model_kind_node ? add_node : add_pod;
     JSON_ARRAY_FOREACH (entry, json_object_get(top->metrics, "items"))
         add_item(top, entry);

@@ -124,9 +124,7 @@ static int bind_claim(struct adoption *adoption, struct error *error)
 /* ---- Adopt */
 
 #define NODE_OPTION                                                                                \
-    {                                                                                              \
-        .name = "node", .value = "NAME", .help = "Node of the volume, if the name is ambiguous"    \
-    }
+    {.name = "node", .value = "NAME", .help = "Node of the volume, if the name is ambiguous"}
 
 static const struct cli_option adopt_options[] = {
     CLI_OPTION_NAMESPACE,

@@ -56,7 +56,7 @@ void guard_return(struct member_table *table, protocol_ms_t died_ms)
     advance(table);
     uint64_t number = died_ms / bucket_ms(table);
     uint32_t *lost = &guard->lost[number % GUARD_BUCKETS];
-    if (guard->bucket_number - number<GUARD_BUCKETS && * lost> 0)
+    if (guard->bucket_number - number < GUARD_BUCKETS && *lost > 0)
         (*lost)--;
 }
 

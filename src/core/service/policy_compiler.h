@@ -25,7 +25,7 @@ struct policy_compiler {
     struct shared_set {
         uint64_t hash;
         uint32_t index;
-    } * shared;
+    } *shared;
     size_t shared_count, shared_capacity;
     struct number_range *scratch; /* The set under construction. */
     size_t scratch_count, scratch_capacity;

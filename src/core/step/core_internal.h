@@ -175,7 +175,7 @@ struct evictions {
     struct evicted_pod {
         uint8_t pod_uid[16];
         boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
-    } * items;
+    } *items;
     size_t count, capacity;
 };
 

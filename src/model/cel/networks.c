@@ -168,7 +168,7 @@ static struct cel_value is_of_class(const struct cel_call *call)
 static struct cel_network mask(struct cel_network network, uint8_t prefix_bits)
 {
     for (size_t bit = prefix_bits; bit < network.ip_bits; bit++)
-        network.ip[bit / 8] &= (uint8_t) ~(0x80 >> bit % 8);
+        network.ip[bit / 8] &= (uint8_t)~(0x80 >> bit % 8);
     network.prefix_bits = prefix_bits;
     return network;
 }

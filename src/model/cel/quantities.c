@@ -97,8 +97,8 @@ static bool parse_suffix(const char *suffix, int64_t *ret_exponent, int *ret_bin
         *ret_exponent = strtol(suffix + 1, &end, 10);
     else
         return false;
-    return end == NULL || (end > suffix + 1 && *end == '\0' &&
-                           *ret_exponent<EXPONENT_MAX && * ret_exponent> - EXPONENT_MAX);
+    return end == NULL || (end > suffix + 1 && *end == '\0' && *ret_exponent < EXPONENT_MAX &&
+                           *ret_exponent > -EXPONENT_MAX);
 }
 
 /* Rounds up to whole billionths. */

@@ -294,11 +294,7 @@ static void decode_action(struct model_decoder *decoder, const json_t *json,
     }
 }
 
-#define NO_ACTION                                                                                  \
-    (struct model_action)                                                                          \
-    {                                                                                              \
-        .host = "", .target = "", .service = ""                                                    \
-    }
+#define NO_ACTION (struct model_action){.host = "", .target = "", .service = ""}
 
 /* The kubelet cannot run an action whose named port does not exist. That has no consequence for a
  * liveness probe or a preStop hook. The runtime rejects the other such actions. */

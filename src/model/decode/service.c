@@ -109,10 +109,7 @@ static const char *service_annotation(const json_t *service, const char *key)
     return json_text(json_object_get(field_at(service, "metadata.annotations"), key));
 }
 
-#define ANNOTATION_AND_PATH(key)                                                                   \
-    {                                                                                              \
-        key, "metadata.annotations[" key "]"                                                       \
-    }
+#define ANNOTATION_AND_PATH(key) {key, "metadata.annotations[" key "]"}
 
 struct model_address_request model_service_address_request(const json_t *service)
 {

@@ -14,14 +14,11 @@
 #define MODEL_FIELDS_BEGIN                                                                         \
     {.name = "apiVersion", .type = MODEL_TYPE_STRING, .required = true},                           \
         {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},                             \
-    {                                                                                              \
-        .name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_meta,        \
-        .default_value = "{}"                                                                      \
-    }
-#define MODEL_FIELD_STATUS                                                                         \
-    {                                                                                              \
-        .name = "status", .support = MODEL_SERVER                                                  \
-    }
+        {.name = "metadata",                                                                       \
+         .type = MODEL_TYPE_OBJECT,                                                                \
+         .object = &model_schema_object_meta,                                                      \
+         .default_value = "{}"}
+#define MODEL_FIELD_STATUS {.name = "status", .support = MODEL_SERVER}
 
 /* clang-format off */
 #define MODEL_FIELD_SPEC(schema) \

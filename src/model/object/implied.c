@@ -25,10 +25,7 @@ struct implied_table {
     const struct implied *rows;
     size_t count;
 };
-#define TABLE(rows)                                                                                \
-    {                                                                                              \
-        rows, sizeof(rows) / sizeof((rows)[0])                                                     \
-    }
+#define TABLE(rows) {rows, sizeof(rows) / sizeof((rows)[0])}
 
 /* clang-format off */
 #define CONTAINER_ROWS(list)                                                                       \

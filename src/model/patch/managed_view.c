@@ -15,9 +15,7 @@
 
 /* The schemas of the legacy versions list only the fields that are not atomic. */
 #define METADATA                                                                                   \
-    {                                                                                              \
-        .name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_meta         \
-    }
+    {.name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_object_meta}
 
 static const struct model_schema_field autoscaler_fields[] = {
     METADATA,

@@ -172,17 +172,18 @@ static void check_term(struct model_checker *checker, json_t *object, const stru
 }
 
 #define FIELD_LABEL_KEYS(field_name)                                                               \
-    {                                                                                              \
-        .name = (field_name), .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST,                \
-        .format = MODEL_FORMAT_QUALIFIED, .items_max = RULES_MAX                                   \
-    }
+    {.name = (field_name),                                                                         \
+     .type = MODEL_TYPE_STRING,                                                                    \
+     .shape = MODEL_SHAPE_LIST,                                                                    \
+     .format = MODEL_FORMAT_QUALIFIED,                                                             \
+     .items_max = RULES_MAX}
 /* Defines a label selector field. An empty selector ({}) is kept, because it matches everything,
  * whereas a missing one matches nothing. */
 #define FIELD_SELECTOR(field_name)                                                                 \
-    {                                                                                              \
-        .name = (field_name), .type = MODEL_TYPE_OBJECT, .object = &model_schema_label_selector,   \
-        .keep_zero = true                                                                          \
-    }
+    {.name = (field_name),                                                                         \
+     .type = MODEL_TYPE_OBJECT,                                                                    \
+     .object = &model_schema_label_selector,                                                       \
+     .keep_zero = true}
 
 static const struct model_schema_field pod_term[] = {
     FIELD_SELECTOR("labelSelector"),

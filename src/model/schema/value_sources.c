@@ -8,23 +8,19 @@
 
 /* Kubernetes checks the format of a name in a variable, but not in a volume. */
 #define FIELD_VOLUME_OBJECT(name_)                                                                 \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN,              \
-        .required = true, .if_invalid = MODEL_TOLERATED                                            \
-    }
-#define FIELD_OPTIONAL                                                                             \
-    {                                                                                              \
-        .name = "optional", .type = MODEL_TYPE_BOOL, .keep_explicit = true                         \
-    }
+    {.name = (name_),                                                                              \
+     .type = MODEL_TYPE_STRING,                                                                    \
+     .format = MODEL_FORMAT_SUBDOMAIN,                                                             \
+     .required = true,                                                                             \
+     .if_invalid = MODEL_TOLERATED}
+#define FIELD_OPTIONAL {.name = "optional", .type = MODEL_TYPE_BOOL, .keep_explicit = true}
 #define FIELD_MODE(name_, default_value_)                                                          \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_INT, .keep_zero = true, .max = 0777,                   \
-        .default_value = (default_value_)                                                          \
-    }
-#define FIELD_USER(name_)                                                                          \
-    {                                                                                              \
-        .name = (name_), .support = MODEL_REJECTED, .reason = REASON_ROOT_OWNED                    \
-    }
+    {.name = (name_),                                                                              \
+     .type = MODEL_TYPE_INT,                                                                       \
+     .keep_zero = true,                                                                            \
+     .max = 0777,                                                                                  \
+     .default_value = (default_value_)}
+#define FIELD_USER(name_) {.name = (name_), .support = MODEL_REJECTED, .reason = REASON_ROOT_OWNED}
 
 /* --- values --- */
 
@@ -99,15 +95,18 @@ static const struct model_schema_object schema_downward_api_file = {
     model_check_downward_api_file};
 
 #define FIELD_DOWNWARD_ITEMS                                                                       \
-    {                                                                                              \
-        .name = "items", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
-        .object = &schema_downward_api_file, .items_max = ITEMS_MAX, .is_flattened = true          \
-    }
+    {.name = "items",                                                                              \
+     .type = MODEL_TYPE_OBJECT,                                                                    \
+     .shape = MODEL_SHAPE_LIST,                                                                    \
+     .object = &schema_downward_api_file,                                                          \
+     .items_max = ITEMS_MAX,                                                                       \
+     .is_flattened = true}
 #define FIELD_KEY_ITEMS                                                                            \
-    {                                                                                              \
-        .name = "items", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
-        .object = &schema_key_to_path, .items_max = ITEMS_MAX                                      \
-    }
+    {.name = "items",                                                                              \
+     .type = MODEL_TYPE_OBJECT,                                                                    \
+     .shape = MODEL_SHAPE_LIST,                                                                    \
+     .object = &schema_key_to_path,                                                                \
+     .items_max = ITEMS_MAX}
 
 static const struct model_schema_field config_map[] = {
     FIELD_VOLUME_OBJECT("name"), FIELD_KEY_ITEMS, FIELD_MODE("defaultMode", "420"), FIELD_OPTIONAL,

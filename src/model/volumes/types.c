@@ -235,16 +235,12 @@ const struct model_volume_type model_volume_types[] = {
 
 /* An unsupported volume source. */
 #define REJECTED_SOURCE(name_, reason_)                                                            \
-    {                                                                                              \
-        .name = (name_), .support = MODEL_REJECTED, .reason = (reason_)                            \
-    }
+    {.name = (name_), .support = MODEL_REJECTED, .reason = (reason_)}
 #define NO_NETWORK_STORAGE "in-tree network storage is limited to nfs; use the storage's CSI driver"
 
 /* A source that may be an empty object. */
 #define SOURCE_OR_EMPTY(name_, object_)                                                            \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_OBJECT, .object = (object_), .keep_zero = true         \
-    }
+    {.name = (name_), .type = MODEL_TYPE_OBJECT, .object = (object_), .keep_zero = true}
 
 static const struct model_schema_field volume[] = {
     {.name = "name",

@@ -18,10 +18,7 @@
 #define RECEIVED_BYTES_MAX (2 * GRPC_MESSAGE_BYTES_MAX)
 
 #define FIELD(name, value)                                                                         \
-    {                                                                                              \
-        (uint8_t *)(uintptr_t)(name), (uint8_t *)(uintptr_t)(value), strlen(name), strlen(value),  \
-            0                                                                                      \
-    }
+    {(uint8_t *)(uintptr_t)(name), (uint8_t *)(uintptr_t)(value), strlen(name), strlen(value), 0}
 
 struct stream {
     int32_t id; /* 0 if the entry is free. */

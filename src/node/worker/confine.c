@@ -152,11 +152,8 @@ static const int network_calls[] = {
     SCMP_SYS(setsockopt), SCMP_SYS(time),       SCMP_SYS(uname),
 };
 
-#define ANY_ACCESS (-1)
-#define BITS_ARE(index, mask, value)                                                               \
-    {                                                                                              \
-        index, SCMP_CMP_MASKED_EQ, mask, value                                                     \
-    }
+#define ANY_ACCESS                   (-1)
+#define BITS_ARE(index, mask, value) {index, SCMP_CMP_MASKED_EQ, mask, value}
 
 /* Calls that are allowed only with certain arguments. */
 static const struct {

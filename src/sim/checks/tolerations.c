@@ -194,8 +194,8 @@ static void check_finished_pod(struct sim *sim)
 
 void check_waits(struct sim *sim)
 {
-    static void (*const checks[])(struct sim * sim) = {check_toleration, check_running_pod,
-                                                       check_finished_pod};
+    static void (*const checks[])(struct sim *sim) = {check_toleration, check_running_pod,
+                                                      check_finished_pod};
     pass(sim, 2 * SLACK_MS);
     delete_at(sim, &sim->nodes[0], "cronjobs.batch/default/f");
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)

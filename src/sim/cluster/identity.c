@@ -52,10 +52,7 @@ uint64_t node_memory_bytes(uint32_t index)
     return index % 4 == 3 ? SIM_MEMORY_SMALL_BYTES : SIM_MEMORY_BYTES;
 }
 
-#define TEXT(text)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
+#define TEXT(text) {(const uint8_t *)(text), sizeof(text) - 1}
 #define LABELS(zone)                                                                               \
     {                                                                                              \
         {.name = TEXT("zone"), .value = TEXT(zone)},                                               \

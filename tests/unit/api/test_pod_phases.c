@@ -10,10 +10,7 @@
 #include "shoal/pod_objects.h"
 #include "watcher.h"
 
-#define TEXT(text)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
+#define TEXT(text) {(const uint8_t *)(text), sizeof(text) - 1}
 #define SPEC(policy)                                                                               \
     "\"spec\":{\"restartPolicy\":\"" policy                                                        \
     "\",\"containers\":[{\"name\":\"main\",\"image\":\"web:1\"}]}"

@@ -9,10 +9,7 @@
 
 #define PROBLEMS "/shoal/v1/problems"
 #define WEB_KEY  "namespace/default/deployment/web/"
-#define TEXT(s)                                                                                    \
-    {                                                                                              \
-        (const uint8_t *)(s), sizeof(s) - 1                                                        \
-    }
+#define TEXT(s)  {(const uint8_t *)(s), sizeof(s) - 1}
 #define POD_SPEC "{\"containers\":[{\"name\":\"main\",\"image\":\"web:1\"}]"
 #define INGRESS                                                                                    \
     "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"rules\":[{\"host\":\"%s.example\",\"http\":{"     \
@@ -216,17 +213,13 @@ END_TEST
 
 /* ---- Hints */
 
-#define LIMITED "\"resources\":{\"limits\":{\"memory\":\"8Mi\"}}"
-#define EDIT    "`shoal edit deployment/web -n default`"
-#define WAITS(why, text)                                                                           \
-    {                                                                                              \
-        .reason = TEXT(why), .message = TEXT(text)                                                 \
-    }
+#define LIMITED          "\"resources\":{\"limits\":{\"memory\":\"8Mi\"}}"
+#define EDIT             "`shoal edit deployment/web -n default`"
+#define WAITS(why, text) {.reason = TEXT(why), .message = TEXT(text)}
 #define CRASHES(why, text)                                                                         \
-    {                                                                                              \
-        .reason = TEXT("CrashLoopBackOff"), .last_reason = TEXT(why),                              \
-        .message = TEXT("back-off 10 s: " text)                                                    \
-    }
+    {.reason = TEXT("CrashLoopBackOff"),                                                           \
+     .last_reason = TEXT(why),                                                                     \
+     .message = TEXT("back-off 10 s: " text)}
 
 /* Creates the Deployment "web". The arguments are JSON members of its container and of its pod. */
 static void add_web(const char *container, const char *pod)

@@ -128,11 +128,8 @@ static void send_message(struct bytes message)
         rig_put(&client, message.data + i, 1);
 }
 
-#define BYTES(text)                                                                                \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
-#define CLOSE "\210\2\3\350"
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
+#define CLOSE       "\210\2\3\350"
 
 /* Each process reads "hello", writes "hi" and exits. */
 static const struct {

@@ -37,7 +37,7 @@ static struct packet {
     int from, to;
     enum event_kind kind;
     struct buf payload;
-} * packets;
+} *packets;
 static size_t packets_count, packets_capacity;
 
 static void on_send(const struct effect *effect)

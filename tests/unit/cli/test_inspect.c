@@ -81,10 +81,7 @@ END_TEST
     "{\"status\":{\"ephemeralContainerStatuses\":[{\"name\":\"d\",\"state\":{" state "}}]}}"
 
 #define DEBUGGED_LOG                                                                               \
-    {                                                                                              \
-        .request = "GET " PODS "/web-0/log?follow=true&container=d", .status = 200,                \
-        .body = "done\n"                                                                           \
-    }
+    {.request = "GET " PODS "/web-0/log?follow=true&container=d", .status = 200, .body = "done\n"}
 
 /* No output is lost, even if the program exits just before the command attaches. */
 START_TEST(test_debug_of_a_program_that_exits_immediately)
@@ -156,15 +153,9 @@ END_TEST
     "{\"severity\":\"" severity "\",\"details\":[{\"message\":\"" message "\",\"hint\":\"" hint    \
     "\",\"count\":1,\"objects\":[{\"label\":\"" label "\"}]}]}"
 #define PROBLEM(severity, message, label) HINTED(severity, message, "Fix it.", label)
-#define EMPTY                                                                                      \
-    {                                                                                              \
-        .status = 200, .body = LIST("")                                                            \
-    }
-#define FORBIDDEN                                                                                  \
-    {                                                                                              \
-        .status = 403, .body = "{\"message\":\"forbidden\"}"                                       \
-    }
-#define PULLS(label) PROBLEM("error", "no such image", label)
+#define EMPTY                             {.status = 200, .body = LIST("")}
+#define FORBIDDEN                         {.status = 403, .body = "{\"message\":\"forbidden\"}"}
+#define PULLS(label)                      PROBLEM("error", "no such image", label)
 #define FAILURES                                                                                   \
     PROBLEM("error", "back-off\\u001b[2J", "pod/eater on m3")                                      \
     "," PULLS("pod/a") "," PULLS("pod/b") "," PULLS("pod/c") "," PULLS("pod/d") "," HINTED(        \

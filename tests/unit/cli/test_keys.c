@@ -70,14 +70,9 @@ START_TEST(a_rotation_does_not_claim_that_old_tokens_are_invalid)
 END_TEST
 
 #define OVERLAP(keys)                                                                              \
-    {                                                                                              \
-        LIST, .status = 200,                                                                       \
-              .body = "{\"keys\":" keys ",\"authorities\":{\"count\":2,\"signingForMs\":119000}}"  \
-    }
-#define CLIENTS(text)                                                                              \
-    {                                                                                              \
-        .request = "GET /shoal/v1/keys/clients", .status = 200, .body = text                       \
-    }
+    {LIST, .status = 200,                                                                          \
+     .body = "{\"keys\":" keys ",\"authorities\":{\"count\":2,\"signingForMs\":119000}}"}
+#define CLIENTS(text) {.request = "GET /shoal/v1/keys/clients", .status = 200, .body = text}
 
 START_TEST(keys_that_may_be_needed_are_not_retired_unasked)
 {

@@ -47,11 +47,10 @@ START_TEST(test_label_and_annotate)
 END_TEST
 
 #define GET_CONTAINERS                                                                             \
-    {                                                                                              \
-        .request = "GET " WEB, .status = 200,                                                      \
-        .body = "{\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"name\":\"main\"}],"         \
-                "\"initContainers\":[{\"name\":\"setup\"}]}}}}"                                    \
-    }
+    {.request = "GET " WEB,                                                                        \
+     .status = 200,                                                                                \
+     .body = "{\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"name\":\"main\"}],"            \
+             "\"initContainers\":[{\"name\":\"setup\"}]}}}}"}
 
 START_TEST(test_set_image)
 {

@@ -7,10 +7,7 @@
 
 #define CORE     "/api/v1/namespaces/default/"
 #define METADATA "\"metadata\":{\"uid\":\"1\",\"name\":"
-#define NOTHING                                                                                    \
-    {                                                                                              \
-        .status = 200, .body = "{\"items\":[]}"                                                    \
-    }
+#define NOTHING  {.status = 200, .body = "{\"items\":[]}"}
 /* The lists of all kinds before ConfigMaps. */
 #define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 #define NO_ONE_OFFS  NOTHING
@@ -145,23 +142,15 @@ START_TEST(down_leaves_the_project_of_another_directory_alone)
 END_TEST
 
 /* The validation of a new object, the reading of an image, and the validation of a Deployment. */
-#define ACCEPTED                                                                                   \
-    {.status = 404},                                                                               \
-    {                                                                                              \
-        .status = 200, .body = "{}"                                                                \
-    }
+#define ACCEPTED {.status = 404}, {.status = 200, .body = "{}"}
 #define IMAGE(volumes)                                                                             \
     {.status = 200, .body = "{\"config\":{\"digest\":\"sha256:1\"}}"},                             \
-    {                                                                                              \
-        .status = 200, .body = "{\"config\":{\"Volumes\":{" volumes "}}}"                          \
-    }
+        {.status = 200, .body = "{\"config\":{\"Volumes\":{" volumes "}}}"}
 #define RUNNING_DB                                                                                 \
     {.status = 200,                                                                                \
      .body = "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},\"spec\":{" \
              "\"replicas\":1,\"template\":{\"spec\":{\"containers\":[{\"image\":\"db:1\"}]}}}}"},  \
-    {                                                                                              \
-        .status = 200, .body = "{}"                                                                \
-    }
+        {.status = 200, .body = "{}"}
 
 START_TEST(up_asks_before_it_replaces_a_container_that_has_data)
 {
@@ -298,16 +287,11 @@ START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
 }
 END_TEST
 
-#define PULLED                                                                                     \
-    {                                                                                              \
-        .status = 200, .body = "{\"node\":\"m1\",\"digest\":\"sha256:2\"}\n"                       \
-    }
+#define PULLED {.status = 200, .body = "{\"node\":\"m1\",\"digest\":\"sha256:2\"}\n"}
 #define POD_WITH(digest)                                                                           \
-    {                                                                                              \
-        .status = 200,                                                                             \
-        .body = "{\"items\":[{\"metadata\":{\"ownerReferences\":[{\"uid\":\"1\",\"controller\":"   \
-                "true}]},\"status\":{\"containerStatuses\":[{\"imageID\":\"db@" digest "\"}]}}]}"  \
-    }
+    {.status = 200,                                                                                \
+     .body = "{\"items\":[{\"metadata\":{\"ownerReferences\":[{\"uid\":\"1\",\"controller\":"      \
+             "true}]},\"status\":{\"containerStatuses\":[{\"imageID\":\"db@" digest "\"}]}}]}"}
 
 /* The image whose VOLUMEs are read next shows what the workload has got. */
 static const struct {

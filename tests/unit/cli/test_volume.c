@@ -68,14 +68,8 @@ END_TEST
 #define DISKS(others)                                                                              \
     "{\"items\":[{\"node\":\"m2\",\"volumes\":[{\"name\":\"pvc-1\",\"bytes\":2097152}]}" others "]}"
 #define DISK(node, bytes) ",{\"node\":\"" node "\",\"availableBytes\":" #bytes "}"
-#define GET(path, text)                                                                            \
-    {                                                                                              \
-        .request = "GET " path, .status = 200, .body = text                                        \
-    }
-#define ASK(line, text)                                                                            \
-    {                                                                                              \
-        .request = line, .status = 200, .body = text                                               \
-    }
+#define GET(path, text)   {.request = "GET " path, .status = 200, .body = text}
+#define ASK(line, text)   {.request = line, .status = 200, .body = text}
 #define PLANNED                                                                                    \
     GET(CLAIMS "/db", CLAIM), GET("/shoal/v1/volumes", DISKS(DISK("m3", 9000000))),                \
         ASK(CHECK "m3", "{}")
@@ -356,10 +350,7 @@ END_TEST
          "\"node\":\"m2\",\"replication\":{\"wanted\":1,\"replicas\":[{\"node\":\"m1\","           \
          "\"nodeIsUp\":true,\"instantMs\":1" replica "}]}}}}")
 #define ALL_CLAIMS "GET /api/v1/persistentvolumeclaims"
-#define CORDON                                                                                     \
-    {                                                                                              \
-        .request = NULL, .status = 200, .body = "{}"                                               \
-    }
+#define CORDON     {.request = NULL, .status = 200, .body = "{}"}
 
 START_TEST(a_drain_waits_for_a_complete_replica)
 {
@@ -420,10 +411,7 @@ START_TEST(a_drain_reports_a_volume_that_can_get_no_replica)
 }
 END_TEST
 
-#define HARM(code)                                                                                 \
-    {                                                                                              \
-        .status = 428, .headers = "Warning: 299 - \"" code ": why\"\r\n", .body = "{}"             \
-    }
+#define HARM(code) {.status = 428, .headers = "Warning: 299 - \"" code ": why\"\r\n", .body = "{}"}
 
 static const struct {
     const char *input;

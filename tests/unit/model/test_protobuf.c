@@ -78,10 +78,7 @@ static const struct {
     size_t size_bytes;
     const char *result; /* Compact JSON, or '!' and a substring of the error. */
 } cases[] = {
-#define CASE(body_, result_)                                                                       \
-    {                                                                                              \
-        body_, sizeof(body_) - 1, result_                                                          \
-    }
+#define CASE(body_, result_) {body_, sizeof(body_) - 1, result_}
     CASE("{}", "!does not start"),
     CASE("k8s\0", "!is not supported in protobuf"),
     CASE("k8s\0\x0a\x0e\x0a\x02v1\x12\x08Unicorns", "!Unicorns (v1)"),

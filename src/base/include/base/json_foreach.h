@@ -12,8 +12,6 @@ struct json_cursor {
     size_t index;
 };
 
-/* NOLINTBEGIN(bugprone-macro-parentheses): the arguments name variables. */
-
 /* Declares `json_t *item`. The body may append to the array, and then visits the new items too. */
 #define JSON_ARRAY_FOREACH(item, items)                                                            \
     for (struct json_cursor item##_cursor = {(items), 0}; item##_cursor.array != NULL;             \
@@ -29,7 +27,5 @@ struct json_cursor {
              key != NULL && (value = json_object_iter_value(json_object_key_to_iter(key)));        \
              key = json_object_iter_key(                                                           \
                  json_object_iter_next(value##_parent, json_object_key_to_iter(key))))
-
-/* NOLINTEND(bugprone-macro-parentheses) */
 
 #endif

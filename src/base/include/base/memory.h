@@ -22,7 +22,7 @@ void mem_free(void *pointer); /* Accepts NULL. */
 #define MEM_GROW(items, count, capacity)                                                           \
     do {                                                                                           \
         if ((count) == (capacity)) {                                                               \
-            (capacity) = (capacity) ? (capacity)*2 : 8;                                            \
+            (capacity) = (capacity) ? (capacity) * 2 : 8;                                          \
             (items) = mem_realloc((items), (capacity), sizeof(*(items)));                          \
         }                                                                                          \
     } while (0)

@@ -58,8 +58,8 @@ static bool has_ended(const json_t *state)
     return !is_phase(state, WAITING) && !is_phase(state, RUNNING);
 }
 
-static void __attribute__((format(printf, 3, 4)))
-end_step(json_t *state, const char *phase, const char *format, ...)
+static void __attribute__((format(printf, 3, 4))) end_step(json_t *state, const char *phase,
+                                                           const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);

@@ -27,7 +27,7 @@ struct affinity {
     size_t count, capacity;
     struct affinity_pod {
         size_t rule, member;
-    } * excluded;
+    } *excluded;
     size_t excluded_count, excluded_capacity;
     size_t cost_bytes; /* The work of finding the rules; see RUN_BYTES_MAX. */
 };

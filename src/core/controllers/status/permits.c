@@ -25,7 +25,7 @@ struct versions {
     struct permit_version {
         json_t *json;
         uint64_t writer;
-    } * items;
+    } *items;
     size_t count, capacity;
 };
 

@@ -6,10 +6,11 @@
 
 /* Kubernetes accepts any name, although no Service can have it. */
 #define NAME(name_)                                                                                \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME,             \
-        .required = true, .if_invalid = MODEL_TOLERATED                                            \
-    }
+    {.name = (name_),                                                                              \
+     .type = MODEL_TYPE_STRING,                                                                    \
+     .format = MODEL_FORMAT_LABEL_NAME,                                                            \
+     .required = true,                                                                             \
+     .if_invalid = MODEL_TOLERATED}
 
 static const struct model_schema_field service[] = {
     NAME("namespace"),

@@ -4,22 +4,12 @@
 #include "model/custom/definition.h"
 #include "model/schema/limits.h"
 
-#define TEXT(name_)                                                                                \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_STRING                                                 \
-    }
-#define REQUIRED_TEXT(name_)                                                                       \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_STRING, .required = true                               \
-    }
+#define TEXT(name_)          {.name = (name_), .type = MODEL_TYPE_STRING}
+#define REQUIRED_TEXT(name_) {.name = (name_), .type = MODEL_TYPE_STRING, .required = true}
 #define TEXTS(name_)                                                                               \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 32     \
-    }
+    {.name = (name_), .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 32}
 #define OBJECT(name_, schema_)                                                                     \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_OBJECT, .object = &(schema_), .keep_zero = true        \
-    }
+    {.name = (name_), .type = MODEL_TYPE_OBJECT, .object = &(schema_), .keep_zero = true}
 #define SCHEMA(variable, name_, fields_, check_)                                                   \
     static const struct model_schema_object variable = {name_, fields_, MODEL_COUNT(fields_),      \
                                                         check_}

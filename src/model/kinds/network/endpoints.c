@@ -34,10 +34,11 @@ static const struct model_schema_object schema_port = {"EndpointPort", port, MOD
                                                        NULL};
 
 #define ADDRESSES(name_)                                                                           \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
-        .object = &schema_address, .items_max = MODEL_ENDPOINTS_MAX                                \
-    }
+    {.name = (name_),                                                                              \
+     .type = MODEL_TYPE_OBJECT,                                                                    \
+     .shape = MODEL_SHAPE_LIST,                                                                    \
+     .object = &schema_address,                                                                    \
+     .items_max = MODEL_ENDPOINTS_MAX}
 
 static void check_subset(struct model_checker *checker, json_t *object,
                          const struct model_path *path)

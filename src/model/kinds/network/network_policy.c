@@ -92,15 +92,17 @@ static const struct model_schema_object schema_port = {"NetworkPolicyPort", port
                                                        MODEL_COUNT(port_fields), check_port};
 
 #define PORTS                                                                                      \
-    {                                                                                              \
-        .name = "ports", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
-        .object = &schema_port, .items_max = PORTS_MAX                                             \
-    }
+    {.name = "ports",                                                                              \
+     .type = MODEL_TYPE_OBJECT,                                                                    \
+     .shape = MODEL_SHAPE_LIST,                                                                    \
+     .object = &schema_port,                                                                       \
+     .items_max = PORTS_MAX}
 #define PEERS(name_)                                                                               \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                     \
-        .object = &schema_peer, .items_max = PEERS_MAX                                             \
-    }
+    {.name = (name_),                                                                              \
+     .type = MODEL_TYPE_OBJECT,                                                                    \
+     .shape = MODEL_SHAPE_LIST,                                                                    \
+     .object = &schema_peer,                                                                       \
+     .items_max = PEERS_MAX}
 static const struct model_schema_field ingress_fields[] = {PORTS, PEERS("from")};
 static const struct model_schema_object schema_ingress = {
     "NetworkPolicyIngressRule", ingress_fields, MODEL_COUNT(ingress_fields), NULL};

@@ -67,10 +67,11 @@ static void check_item(struct model_checker *checker, json_t *object, const stru
 }
 
 #define AMOUNTS(name_)                                                                             \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_QUANTITY, .shape = MODEL_SHAPE_MAP,                    \
-        .key_format = MODEL_FORMAT_AMOUNT, .keep_zero = true                                       \
-    }
+    {.name = (name_),                                                                              \
+     .type = MODEL_TYPE_QUANTITY,                                                                  \
+     .shape = MODEL_SHAPE_MAP,                                                                     \
+     .key_format = MODEL_FORMAT_AMOUNT,                                                            \
+     .keep_zero = true}
 
 static const struct model_schema_field item_fields[] = {
     {.name = "type",

@@ -36,10 +36,10 @@ static void check_rule(struct model_checker *checker, json_t *object, const stru
 }
 
 #define FIELD_STRINGS(name_)                                                                       \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST,                     \
-        .items_max = RULES_STRINGS_MAX                                                             \
-    }
+    {.name = (name_),                                                                              \
+     .type = MODEL_TYPE_STRING,                                                                    \
+     .shape = MODEL_SHAPE_LIST,                                                                    \
+     .items_max = RULES_STRINGS_MAX}
 
 static const struct model_schema_field policy_rule[] = {
     FIELD_STRINGS("verbs"),         FIELD_STRINGS("apiGroups"),       FIELD_STRINGS("resources"),

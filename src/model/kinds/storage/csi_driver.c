@@ -33,9 +33,7 @@ static const char *const lifecycle_modes[] = {"Persistent", "Ephemeral", NULL};
 static const char *const group_policies[] = {"ReadWriteOnceWithFSType", "File", "None", NULL};
 
 #define DRIVER_FLAG(name_, default_)                                                               \
-    {                                                                                              \
-        .name = (name_), .type = MODEL_TYPE_BOOL, .keep_zero = true, .default_value = (default_)   \
-    }
+    {.name = (name_), .type = MODEL_TYPE_BOOL, .keep_zero = true, .default_value = (default_)}
 static const struct model_schema_field model_fields[] = {
     DRIVER_FLAG("attachRequired", "true"),
     DRIVER_FLAG("podInfoOnMount", "false"),

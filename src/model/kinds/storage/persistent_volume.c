@@ -95,10 +95,7 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                          "ignored: mount options do not apply to a local directory");
 }
 
-#define SOURCE_REJECTED(name_)                                                                     \
-    {                                                                                              \
-        .name = (name_), .support = MODEL_REJECTED, .reason = NO_NETWORK                           \
-    }
+#define SOURCE_REJECTED(name_) {.name = (name_), .support = MODEL_REJECTED, .reason = NO_NETWORK}
 
 static const char *const policies[] = {"Retain", "Delete", "Recycle", NULL};
 

@@ -54,7 +54,7 @@ static size_t decode_reference(struct bytes text, uint8_t *ret_byte)
     char number[8] = "", *end = NULL;
     for (size_t i = 0; i < sizeof(entities) / sizeof(entities[0]); i++)
         if (bytes_have_prefix(text, entities[i])) {
-            *ret_byte = (uint8_t) "&<>\"'"[i];
+            *ret_byte = (uint8_t)"&<>\"'"[i];
             return strlen(entities[i]);
         }
     if (!bytes_have_prefix(text, "&#"))

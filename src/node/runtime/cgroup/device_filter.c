@@ -22,7 +22,7 @@ static int load(const struct bpf_insn *program, size_t count)
     attributes.prog_type = BPF_PROG_TYPE_CGROUP_DEVICE;
     attributes.insn_cnt = (uint32_t)count;
     attributes.insns = (uint64_t)(uintptr_t)program;
-    attributes.license = (uint64_t)(uintptr_t) "MIT";
+    attributes.license = (uint64_t)(uintptr_t)"MIT";
     return call_bpf(BPF_PROG_LOAD, &attributes);
 }
 

@@ -13,11 +13,7 @@ struct propagation_pause {
     int mount_fd; /* Root of the temporarily private mount; -1 if none. */
     int peer_fd;  /* A clone of that mount that stays in its peer group. */
 };
-#define PROPAGATION_PAUSE_INIT                                                                     \
-    (struct propagation_pause)                                                                     \
-    {                                                                                              \
-        .mount_fd = -1, .peer_fd = -1                                                              \
-    }
+#define PROPAGATION_PAUSE_INIT (struct propagation_pause){.mount_fd = -1, .peer_fd = -1}
 
 /* Keeps new mounts at `target_fd` from propagating until propagation_resume(). Both functions
  * return 0, or -1 with errno set (EINVAL before Linux 5.15). */

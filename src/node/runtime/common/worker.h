@@ -28,7 +28,7 @@ struct worker_job {
 };
 
 /* Returns the struct that embeds `pointer` as its `job` field. */
-#define WORKER_JOB_OWNER(pointer, type) ((type *)(void *)((char *)(pointer)-offsetof(type, job)))
+#define WORKER_JOB_OWNER(pointer, type) ((type *)(void *)((char *)(pointer) - offsetof(type, job)))
 
 void worker_post(struct worker *worker, struct worker_job *job);
 /* Runs a job synchronously on the worker. Does not call `done`. */

@@ -18,7 +18,7 @@
 #define EARLY_BYTES_MAX ((size_t)16 << 10)
 
 #define CHANNEL_OWNER(watch)                                                                       \
-    ((struct instance *)(void *)((char *)(watch)-offsetof(struct instance, channel)))
+    ((struct instance *)(void *)((char *)(watch) - offsetof(struct instance, channel)))
 /* Returns the attachment whose output[stream] is `watch`. */
 #define ATTACHMENT_OWNER(watch, stream)                                                            \
     ((struct attachment *)(void *)((char *)((watch) - (stream)) -                                  \

@@ -232,7 +232,7 @@ void shim_finish_start(struct shim *shim, struct process *process);
  * status if it reported none. The result's text points into `process`. */
 struct shim_failure shim_explain_start(struct process *process);
 /* Returns the `type` object that embeds `process`. */
-#define PROCESS_OWNER(process, type) ((type *)(void *)((char *)(process)-offsetof(type, process)))
+#define PROCESS_OWNER(process, type) ((type *)(void *)((char *)(process) - offsetof(type, process)))
 
 /* shim/spawn.c */
 struct spawn_fds {

@@ -20,7 +20,7 @@
 static char read_buffer[READ_BYTES];
 
 #define PROCESS_OF(watch)                                                                          \
-    ((struct process *)(void *)((char *)(watch)-offsetof(struct process, start)))
+    ((struct process *)(void *)((char *)(watch) - offsetof(struct process, start)))
 /* Returns the object whose output[stream] is `watch`. */
 #define OUTPUT_OWNER(watch, stream, type)                                                          \
     ((type *)(void *)((char *)((watch) - (stream)) - offsetof(type, output)))
@@ -284,7 +284,7 @@ static void exec_stderr_ready(struct shim *shim, struct watch *watch)
 }
 
 #define CHANNEL_OWNER(watch)                                                                       \
-    ((struct exec *)(void *)((char *)(watch)-offsetof(struct exec, channel)))
+    ((struct exec *)(void *)((char *)(watch) - offsetof(struct exec, channel)))
 
 /* The only event on the channel is EOF, which means that the client has disconnected. */
 static void channel_ready(struct shim *shim, struct watch *watch)

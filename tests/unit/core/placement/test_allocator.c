@@ -7,10 +7,7 @@
 #include "model/admission/pod_security.h"
 #include "placement/allocator.h"
 
-#define BYTES(text)                                                                                \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 static struct wire_device_count devices[] = {{.name = BYTES("example.com/fpga"), .count = 1},
                                              {.name = BYTES("nvidia.com/gpu"), .count = 4}};

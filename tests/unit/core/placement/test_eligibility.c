@@ -5,10 +5,7 @@
 
 #include "placement/eligibility.h"
 
-#define BYTES(text)                                                                                \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 static struct wire_label labels[] = {
     {.name = BYTES("disk"), .value = BYTES("ssd")},
@@ -36,10 +33,8 @@ static struct wire_device_count devices[] = {{.name = BYTES("example.com/fpga"),
                                              {.name = BYTES("nvidia.com/gpu"), .count = 2}};
 
 #define PAIRS(...)                                                                                 \
-    {                                                                                              \
-        .items = (const struct model_pair[]){__VA_ARGS__},                                         \
-        .count = sizeof((const struct model_pair[]){__VA_ARGS__}) / sizeof(struct model_pair)      \
-    }
+    {.items = (const struct model_pair[]){__VA_ARGS__},                                            \
+     .count = sizeof((const struct model_pair[]){__VA_ARGS__}) / sizeof(struct model_pair)}
 #define TOLERATIONS(...)                                                                           \
     .tolerations = (const struct model_toleration[]){__VA_ARGS__},                                 \
     .tolerations_count =                                                                           \
@@ -48,14 +43,8 @@ static struct wire_device_count devices[] = {{.name = BYTES("example.com/fpga"),
     .requests = {.extended = (const struct model_resource[]){__VA_ARGS__},                         \
                  .extended_count = sizeof((const struct model_resource[]){__VA_ARGS__}) /          \
                                    sizeof(struct model_resource)}
-#define EXISTS(k)                                                                                  \
-    {                                                                                              \
-        .key = (k), .value = "", .exists = true                                                    \
-    }
-#define EQUAL(k, v)                                                                                \
-    {                                                                                              \
-        .key = (k), .value = (v)                                                                   \
-    }
+#define EXISTS(k)   {.key = (k), .value = "", .exists = true}
+#define EQUAL(k, v) {.key = (k), .value = (v)}
 
 struct node {
     const char *name;

@@ -36,7 +36,7 @@ static void put(size_t peer, const char *key, const char *body)
     (void)cluster_write(&c, peer, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
 }
 
-static void delete (size_t peer, const char *key)
+static void delete(size_t peer, const char *key)
 {
     (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }

@@ -39,7 +39,7 @@ static void put(size_t peer, const char *key, const char *body)
     cluster_run(&c, 20);
 }
 
-static void delete (size_t peer, const char *key)
+static void delete(size_t peer, const char *key)
 {
     (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }

@@ -5,12 +5,9 @@
 
 #include "http1/proxy_protocol.h"
 
-#define V2      "\r\n\r\n\0\r\nQUIT\n"
-#define V2_IPV4 "\300\0\2\1\300\0\2\2\0\5\1\273"
-#define BYTES(text)                                                                                \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
+#define V2          "\r\n\r\n\0\r\nQUIT\n"
+#define V2_IPV4     "\300\0\2\1\300\0\2\2\0\5\1\273"
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 static const struct {
     struct bytes input;

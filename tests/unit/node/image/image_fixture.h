@@ -34,23 +34,11 @@ struct entry {
     size_t value_bytes;            /* 0 if `value` is a string. */
 };
 
-#define FILE_OF(path, text)                                                                        \
-    {                                                                                              \
-        'f', path, text, 0, 0, 0, 0, NULL, NULL, 0                                                 \
-    }
-#define DIRECTORY(path)                                                                            \
-    {                                                                                              \
-        'd', path, NULL, 0, 0, 0, 0, NULL, NULL, 0                                                 \
-    }
-#define SYMLINK(path, target)                                                                      \
-    {                                                                                              \
-        'l', path, target, 0, 0, 0, 0, NULL, NULL, 0                                               \
-    }
-#define HARDLINK(path, target)                                                                     \
-    {                                                                                              \
-        'h', path, target, 0, 0, 0, 0, NULL, NULL, 0                                               \
-    }
-#define WHITEOUT(path) FILE_OF(path, "")
+#define FILE_OF(path, text)    {'f', path, text, 0, 0, 0, 0, NULL, NULL, 0}
+#define DIRECTORY(path)        {'d', path, NULL, 0, 0, 0, 0, NULL, NULL, 0}
+#define SYMLINK(path, target)  {'l', path, target, 0, 0, 0, 0, NULL, NULL, 0}
+#define HARDLINK(path, target) {'h', path, target, 0, 0, 0, 0, NULL, NULL, 0}
+#define WHITEOUT(path)         FILE_OF(path, "")
 
 /* Returns a tar archive of `count` entries. Release with buf_fini(). */
 struct buf make_tar(const struct entry *entries, size_t count);

@@ -14,10 +14,7 @@
     .name = (type const[]){__VA_ARGS__},                                                           \
     .name##_count = sizeof((type const[]){__VA_ARGS__}) / sizeof(type)
 #define TEXTS(name, ...) LIST(name, const char *, __VA_ARGS__)
-#define IPV4(last)                                                                                 \
-    {                                                                                              \
-        [10] = 0xff, 0xff, 10, 0, 0, last                                                          \
-    }
+#define IPV4(last)       {[10] = 0xff, 0xff, 10, 0, 0, last}
 
 struct samples {
     const struct runtime_pod *pod;

@@ -8,23 +8,14 @@
 
 enum { SELF = 1, FORMER, OTHER };
 
-#define MINE(...)                                                                                  \
-    {                                                                                              \
-        .pvc = "c", .nodes = {SELF}, .policy_version = 7, __VA_ARGS__                              \
-    }
-#define FOUND(...)                                                                                 \
-    {                                                                                              \
-        .pvc = "c", .nodes = {FORMER}, __VA_ARGS__                                                 \
-    }
+#define MINE(...)  {.pvc = "c", .nodes = {SELF}, .policy_version = 7, __VA_ARGS__}
+#define FOUND(...) {.pvc = "c", .nodes = {FORMER}, __VA_ARGS__}
 #define BOUND(...)                                                                                 \
     {                                                                                              \
         .pvc.exists = true, .binding = {.names_volume = true, __VA_ARGS__ }                        \
     }
-#define DELETED(...)                                                                               \
-    {                                                                                              \
-        .pvc.deleted = true, __VA_ARGS__                                                           \
-    }
-#define GONE .presence = VOLUME_NODE_GONE
+#define DELETED(...) {.pvc.deleted = true, __VA_ARGS__}
+#define GONE         .presence = VOLUME_NODE_GONE
 
 static const struct example {
     const char *title;

@@ -125,7 +125,7 @@ struct model_pod_template {
         const char *name; /* Never "". */
         enum model_protocol protocol;
         uint16_t port;
-    } * ports; /* Named ports only. */
+    } *ports; /* Named ports only. */
     size_t ports_count;
 
     void *memory;

@@ -25,11 +25,11 @@ struct model_limits {
 };
 
 #define MODEL_LIMITS_DEFAULT                                                                       \
-    (struct model_limits)                                                                          \
-    {                                                                                              \
-        .size_bytes_max = (size_t)8 << 20, .depth_max = 64, .documents_max = 1000,                 \
-        .nodes_max = 200000, .keys_max = 4096                                                      \
-    }
+    (struct model_limits){.size_bytes_max = (size_t)8 << 20,                                       \
+                          .depth_max = 64,                                                         \
+                          .documents_max = 1000,                                                   \
+                          .nodes_max = 200000,                                                     \
+                          .keys_max = 4096}
 
 /* A position in a file, counted from 1. Line 0 means unknown. */
 struct model_position {
