@@ -4,7 +4,8 @@
  * server. In `nft list ruleset` syntax, with one rule per protocol and port:
  *
  *   chain guard { type filter hook prerouting priority raw;
- *       iifname "sh*" ip daddr 127.0.0.0/8 drop
+ *       ip saddr 127.0.0.0/8 iifname != "lo" drop
+ *       ip daddr 127.0.0.0/8 iifname != "lo" drop
  *       ip saddr @pods iifname != "wgshoal0" fib saddr oifname "wgshoal0" drop   # with WireGuard
  *       udp dport 7601 fib daddr type local ip saddr != @nodes drop }   # if VXLAN is used
  *   chain guard-input { type filter hook input priority filter - 4;
@@ -67,14 +68,21 @@ static void end_rule(struct nft *nft, int verdict, const char *target)
     nft_rule_end(nft);
 }
 
+/* The kernel's own check is not enough. It runs after a host port has translated the destination,
+ * and route_localnet turns it off for pods with ports on 127.0.0.1. Their replies pass here before
+ * they get their loopback addresses back. */
+static void drop_foreign_loopback(struct nft *nft, enum nft_end end)
+{
+    nft_rule_begin(nft, "guard");
+    nft_match_address(nft, end, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);
+    nft_match_other_input(nft, "lo");
+    end_rule(nft, NF_DROP, NULL);
+}
+
 static void put_prerouting(const struct podnet *podnet, struct nft *nft)
 {
-    /* Drop pod traffic to loopback addresses. The kernel would allow it, because route_localnet is
-     * on for pods with ports published on 127.0.0.1. */
-    nft_rule_begin(nft, "guard");
-    nft_match_input(nft, PODNET_LINK_PREFIX);
-    nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);
-    end_rule(nft, NF_DROP, NULL);
+    drop_foreign_loopback(nft, NFT_SOURCE);
+    drop_foreign_loopback(nft, NFT_DESTINATION);
 
     /* Pods that are reached through WireGuard cannot be impersonated, whatever rp_filter is. */
     if (podnet->wireguard_index != 0) {

@@ -159,6 +159,8 @@ void nft_match_protocol(struct nft *nft, uint8_t protocol);
 void nft_match_syn(struct nft *nft);
 /* Matches a prefix of the input interface name. */
 void nft_match_input(struct nft *nft, const char *name_prefix);
+/* Matches every input interface except the one with this exact name. */
+void nft_match_other_input(struct nft *nft, const char *name);
 /* Matches the type of the input interface, such as "bridge". */
 void nft_match_input_kind(struct nft *nft, const char *kind);
 /* Matches a prefix of the output interface name. */

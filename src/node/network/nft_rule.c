@@ -255,6 +255,12 @@ void nft_match_input(struct nft *nft, const char *name_prefix)
     match_name(nft, NFT_META_IIFNAME, name_prefix, false);
 }
 
+void nft_match_other_input(struct nft *nft, const char *name)
+{
+    load_meta(nft, NFT_META_IIFNAME, 0);
+    compare_name(nft, NFT_CMP_NEQ, name, true);
+}
+
 void nft_match_input_kind(struct nft *nft, const char *kind)
 {
     match_name(nft, NFT_META_IIFKIND, kind, true);
@@ -272,8 +278,7 @@ void nft_match_output(struct nft *nft, const char *name)
 
 void nft_match_bypass(struct nft *nft, const char *name)
 {
-    load_meta(nft, NFT_META_IIFNAME, 0);
-    compare_name(nft, NFT_CMP_NEQ, name, true);
+    nft_match_other_input(nft, name);
     struct expression expression = begin(nft, "fib");
     nft_put_u32(nft->message, NFTA_FIB_FLAGS, NFTA_FIB_F_SADDR);
     nft_put_u32(nft->message, NFTA_FIB_RESULT, NFT_FIB_RESULT_OIFNAME);

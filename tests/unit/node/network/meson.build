@@ -5,7 +5,7 @@ test('node/network/ip_pool', executable('test_network_ip_pool', 'test_ip_pool.c'
 test('node/network/path_finder', executable('test_network_path_finder', 'test_path_finder.c',
   dependencies: network_test_deps), suite: 'unit')
 network_netns = static_library('network_netns', 'netns.c', c_args: gnu_source, dependencies: network_test_deps)
-foreach name : ['floating', 'forwarding', 'network_policy', 'pod_rules', 'podnet', 'reconcile', 'route_overlaps',
+foreach name : ['floating', 'forwarding', 'loopback', 'network_policy', 'pod_rules', 'podnet', 'reconcile', 'route_overlaps',
   'service_rules', 'tunnel']
   test('node/network/' + name,
     executable('test_network_' + name, 'test_' + name + '.c', link_whole: network_netns,
