@@ -57,6 +57,12 @@ if not client_only
   seccomp_dep = dependency('libseccomp', static: static_exe)
   cap_dep = dependency('libcap', static: static_exe)
   cgroup_dep = dependency('libcgroup', static: static_exe)
+  if static_exe and cgroup_dep.version().version_compare('>=3.1')
+    # Both libcgroup and libseccomp define `library_version`, so do not call cgroup_version() or seccomp_version().
+    # A build with shared libraries still reports any duplicate symbols of our own.
+    cgroup_dep = declare_dependency(dependencies: cgroup_dep, version: cgroup_dep.version(),
+      link_args: '-Wl,--allow-multiple-definition')
+  endif
   # Debian 12's c-ares lacks the replacements for the functions that newer versions deprecate.
   cares_dep = declare_dependency(dependencies: dependency('libcares', static: static_exe), compile_args: '-DCARES_NO_DEPRECATED')
   nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-genl-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]

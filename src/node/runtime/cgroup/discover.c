@@ -97,3 +97,20 @@ int groups_discover(struct groups *groups, struct error *error)
             groups->unified_only = false;
     return 0;
 }
+
+#if __has_include(<libcgroup/systemd.h>) /* Since libcgroup 3.1. */
+/* These two replace libcgroup's support for systemd scopes, which would pull libsystemd into a
+ * static link. Their only caller is the loader of cgconfig.conf, which Shoal does not use. */
+int cgroup_set_default_scope_opts(struct cgroup_systemd_scope_opts *options)
+{
+    (void)options;
+    return ECGROUPNOTCOMPILED;
+}
+
+int cgroup_create_scope(const char *scope, const char *slice,
+                        const struct cgroup_systemd_scope_opts *options)
+{
+    (void)scope, (void)slice, (void)options;
+    return ECGROUPNOTCOMPILED;
+}
+#endif

@@ -68,6 +68,31 @@ static int create_unmanaged(const struct groups *groups, const char *name, enum 
     return 0;
 }
 
+static bool has_several_lines(const struct limit_value *value)
+{
+    return strchr(value->text, '\n') != NULL;
+}
+
+/* Writes the values with several lines, such as devices.allow. libcgroup 3.1 silently skips them.
+ */
+static int write_lines(const struct group_hierarchy *hierarchy, const char *name,
+                       const struct limit_value *values, size_t values_count, struct error *error)
+{
+    for (size_t i = 0; i < values_count; i++) {
+        if (!has_several_lines(&values[i]) ||
+            strcmp(values[i].controller, hierarchy->controller) != 0)
+            continue;
+        struct limit_value value = values[i];
+        char path[PATH_MAX], *rest;
+        snprintf(path, sizeof(path), "%s/%s/%s", hierarchy->mount, name, value.file);
+        for (char *line = strtok_r(value.text, "\n", &rest); line != NULL;
+             line = strtok_r(NULL, "\n", &rest))
+            if (file_write_setting(path, line) < 0)
+                return error_set_errno(error, errno, "cannot write \"%s\" to %s", line, path);
+    }
+    return 0;
+}
+
 int groups_create(const struct groups *groups, const char *name, enum groups_scope scope,
                   const struct limit_value *values, size_t values_count, struct error *error)
 {
@@ -83,7 +108,8 @@ int groups_create(const struct groups *groups, const char *name, enum groups_sco
         if (controller == NULL)
             code = ECGFAIL;
         for (size_t j = 0; code == 0 && j < values_count; j++)
-            if (strcmp(values[j].controller, hierarchy->controller) == 0)
+            if (!has_several_lines(&values[j]) &&
+                strcmp(values[j].controller, hierarchy->controller) == 0)
                 code = cgroup_add_value_string(controller, values[j].file, values[j].text);
     }
     if (code == 0 && is_managed)
@@ -91,6 +117,10 @@ int groups_create(const struct groups *groups, const char *name, enum groups_sco
     cgroup_free(&group);
     if (code != 0)
         return groups_library_error(error, code, name);
+    for (unsigned i = 0; i < groups->hierarchies_count; i++)
+        if (in_scope(&groups->hierarchies[i], scope) &&
+            write_lines(&groups->hierarchies[i], name, values, values_count, error) < 0)
+            return -1;
     return create_unmanaged(groups, name, scope, error);
 }
 
