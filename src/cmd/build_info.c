@@ -18,6 +18,9 @@
 #include <zstd.h>
 
 #include "cmd_internal.h"
+#ifdef SHOAL_STATIC
+#include "linked_packages.h"
+#endif
 
 #define DOTTED_TEXT(major, minor, patch) #major "." #minor "." #patch
 #define DOTTED(major, minor, patch)      DOTTED_TEXT(major, minor, patch)
@@ -55,4 +58,12 @@ void build_info_print(FILE *out)
     (void)fprintf(out, "commit: %s\nlibraries:\n", build_commit);
     for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++)
         (void)fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
+#ifdef SHOAL_STATIC
+    /* A distribution's security fixes often change only the version of its package. */
+    (void)fprintf(out, "packages:%s\n%s", sizeof(LINKED_PACKAGES) > 1 ? "" : " unknown",
+                  LINKED_PACKAGES);
+#else
+    (void)fputs("packages: those of the host, whose shared libraries may be newer than shown\n",
+                out);
+#endif
 }

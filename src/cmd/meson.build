@@ -38,9 +38,16 @@ cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, d
 
 # scripts/release/sbom reads the link map to find the libraries that the static binary contains.
 static_args = ['-static-pie', '-Wl,-Map=' + meson.current_build_dir() / 'shoal.map']
-shoal_exe = executable('shoal', files('build_info.c', 'main.c'),
+linked_packages = []
+if static_exe
+  linked_packages = custom_target('linked_packages.h', output: 'linked_packages.h', depfile: 'linked_packages.d',
+    command: [find_program('../../scripts/generate/packages'), '@OUTPUT@', '@DEPFILE@',
+              meson.get_external_property('sys_root', '/'), cc.cmd_array()])
+endif
+shoal_exe = executable('shoal', files('build_info.c', 'main.c'), linked_packages,
   dependencies: [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, xcrypt_dep, yaml_dep,
                  zlib_dep, zstd_dep, lzma_dep, bzip2_dep],
-  c_args: cmd_args + ['-DSHOAL_LIBCAP_VERSION="@0@"'.format(cap_dep.version()),
+  c_args: cmd_args + (static_exe ? ['-DSHOAL_STATIC'] : []) + [
+                      '-DSHOAL_LIBCAP_VERSION="@0@"'.format(cap_dep.version()),
                       '-DSHOAL_LIBCGROUP_VERSION="@0@"'.format(cgroup_dep.version())],
   link_args: (static_exe ? static_args : []) + (get_option('strip') ? ['-s'] : []), install: true)
