@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - run: .ci/in-debian .ci/run
       - uses: mamba-org/setup-micromamba@v2 # For zig, which compiles the client for macOS.
-      - run: .ci/in-debian scripts/package
+      - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/package
       - uses: actions/upload-artifact@v4
         with:
           name: packages

@@ -4,7 +4,14 @@
 # Source this file after `set -euo pipefail`.
 
 SHOAL_ROOT=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.." && pwd)
-SHOAL_CACHE=${SHOAL_CACHE:-/var/cache/shoal-build}
+_shoal_lib=$SHOAL_ROOT/scripts/lib
+if ((EUID == 0)); then
+    SHOAL_CACHE=${SHOAL_CACHE:-/var/cache/shoal-build}
+elif [[ -w ${XDG_CACHE_HOME:-${HOME:-}} ]]; then
+    SHOAL_CACHE=${SHOAL_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/shoal-build}
+else
+    SHOAL_CACHE=${SHOAL_CACHE:-$SHOAL_ROOT/.cache/shoal-build}
+fi
 SHOAL_BUILD_RELEASE=${SHOAL_BUILD_RELEASE:-$SHOAL_ROOT/build-release}
 SHOAL_BUILD_SANITIZE=${SHOAL_BUILD_SANITIZE:-$SHOAL_ROOT/build-sanitize}
 SHOAL_BUILD_SIM=${SHOAL_BUILD_SIM:-$SHOAL_ROOT/build-sim}
@@ -14,6 +21,7 @@ SHOAL_BIN=${SHOAL_BIN:-$SHOAL_BUILD_RELEASE/src/cmd/shoal}
 SHOAL_SIM=${SHOAL_SIM:-$SHOAL_BUILD_RELEASE/tests/sim/shoal-sim}
 CLANG_FORMAT_VERSION=19 # Debian 12 and 13 both have it.
 export LC_ALL=C.UTF-8
+[[ :$PATH: == *:/usr/sbin:* ]] || PATH+=:/usr/sbin # Debian omits it for ordinary users.
 
 if [[ -t 1 && -z ${NO_COLOR:-} ]]; then
     tone_bold=$'\e[1m' tone_dim=$'\e[2m' tone_good=$'\e[32m' tone_bad=$'\e[31m' tone_off=$'\e[0m'
@@ -33,6 +41,43 @@ die() {
 need_root() {
     [[ $EUID -eq 0 ]] || die "must run as root to create namespaces, mounts and cgroups"
 }
+
+# as_root PROGRAM [ARGUMENT]...: runs it directly or through sudo, with the SHOAL_* and CK_* variables. It asks for a
+# password only on a terminal.
+as_root() {
+    local name
+    local -a sudo=(sudo) variables=(PYTHONDONTWRITEBYTECODE=1)
+    if ((EUID == 0)); then
+        "$@"
+        return
+    fi
+    [[ -t 0 || -t 2 ]] || sudo+=(-n)
+    for name in "${!SHOAL_@}" "${!CK_@}" "${!NO_COLOR@}"; do variables+=("$name=${!name:-}"); done
+    mkdir -p "$SHOAL_CACHE/images" # If root created these directories, the user could not write to them.
+    "${sudo[@]}" env "${variables[@]}" "$@"
+}
+can_be_root() { ((EUID == 0)) || { command -v sudo >/dev/null && as_root true; }; }
+
+# can_create_containers: succeeds if as_root can create namespaces, mounts, devices and cgroups.
+can_create_containers() {
+    # shellcheck disable=SC2016
+    can_be_root && as_root unshare --mount --net --pid --uts --ipc --cgroup --fork --mount-proc bash -ec '
+        mount -t tmpfs probe /tmp
+        mknod /tmp/null c 1 3
+        echo 0 >/proc/sys/net/ipv4/ip_forward
+        cd /sys/fs/cgroup
+        [[ -e cgroup.procs ]] || cd memory
+        [[ -e cgroup.procs ]]
+        probe=shoal/probe-$SRANDOM
+        flock . sh -ec "mkdir -p $probe; rmdir $probe; rmdir shoal || true" # machines.sh takes the same lock.
+    ' 2>/dev/null
+}
+
+# host_architecture: prints the name that Debian and container images use, such as amd64.
+host_architecture() { uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/'; }
+
+# host_loader: prints the real path of the dynamic linker, which is in the directory of the host's libraries.
+host_loader() { realpath -- "$(ldd "$BASH" | awk '$1 ~ /^\/.*\/ld/ { print $1 }')"; }
 
 # now_us: prints the wall-clock time in microseconds.
 # elapsed FROM_US [TO_US]: prints the difference in seconds, such as "1.23".
@@ -62,6 +107,7 @@ quietly() {
     local log=$1
     shift
     mkdir -p "$(dirname -- "$log")"
+    [[ -w $log ]] || rm -f -- "$log" # It may be from a run under sudo.
     "$@" >"$log" 2>&1 && return 0
     local -i status=$?
     warn "failed (exit $status): $*"
@@ -84,6 +130,8 @@ _ninja_with_progress() {
 
 # build_release [SETUP_OPTION...]: incrementally builds the static release binary, $SHOAL_BUILD_RELEASE/src/cmd/shoal.
 build_release() {
+    # shellcheck source=/dev/null
+    (source "$_shoal_lib/packages.sh" && source "$_shoal_lib/libraries.sh" && libraries_warn_if_stale)
     if [[ ! -f $SHOAL_BUILD_RELEASE/build.ninja ]]; then
         quietly "$SHOAL_BUILD_RELEASE/setup.log" meson setup "$SHOAL_BUILD_RELEASE" "$SHOAL_ROOT" \
             -Dstatic_exe=true -Dcombine_sources=true --buildtype=release -Dstrip=true "$@"

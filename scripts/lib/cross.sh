@@ -11,19 +11,19 @@ release_dir() {
     [[ $1 == "$(dpkg --print-architecture)" ]] || printf -- '-%s' "$1"
 }
 
-# build_release_for ARCHITECTURE: builds src/cmd/shoal in that architecture's release_dir.
+# build_release_for ARCHITECTURE [SETUP_OPTION]...: builds src/cmd/shoal in that architecture's release_dir.
 build_release_for() {
     local dir
     dir=$(release_dir "$1")
     if [[ $dir == "$SHOAL_BUILD_RELEASE" ]]; then
-        build_release
+        build_release "${@:2}"
         return
     fi
     [[ -n ${cross_cpus[$1]:-} ]] || die "unknown architecture: $1 (supported: ${!cross_cpus[*]})"
     _cross_prepare "$1"
     mkdir -p "$dir"
     _cross_file "$1" >"$dir/cross.ini"
-    SHOAL_BUILD_RELEASE=$dir build_release --cross-file "$dir/cross.ini"
+    SHOAL_BUILD_RELEASE=$dir build_release --cross-file "$dir/cross.ini" "${@:2}"
 }
 
 # release_sbom ARCHITECTURE [--licenses]: prints the software bill of materials of that build, or its license texts.
@@ -39,24 +39,19 @@ emulate() { "$(_cross_emulator "$1")" -L "$(_cross_root "$1")" "${@:2}"; }
 _cross_root() { printf '%s/root-%s' "$SHOAL_CACHE" "$1"; }
 _cross_emulator() { printf '%s/qemu-user/usr/bin/qemu-%s-static' "$SHOAL_CACHE" "${cross_cpus[$1]}"; }
 
-# Unpacks the libraries that scripts/deps lists, whenever that list has changed. The emulator is also only unpacked,
-# because installing it would register it with binfmt_misc for the whole host.
+# Unpacks the current versions of the libraries that scripts/deps lists, from the host's release of Debian. The emulator
+# is also only unpacked, because installing it would register it with binfmt_misc for the whole host.
 _cross_prepare() {
     local root link target
     local -a names
     root=$(_cross_root "$1")
     [[ -x $(_cross_emulator "$1") ]] || packages_unpack "$SHOAL_CACHE/qemu-user" qemu-user-static
     mapfile -t names < <("$SHOAL_ROOT/scripts/deps" list | grep -E -- '^check$|-dev$')
-    [[ $(cat -- "$root.names" 2>/dev/null) != "${names[*]}" ]] || ! compgen -G "$root/var/cache/apt/archives/*.deb" >/dev/null ||
-        return 0
-    say "unpacking the libraries for $1"
-    rm -rf -- "$root" "$root.names"
     packages_unpack_for "$1" "$root" "${names[@]}"
     # Make absolute symlinks relative. Otherwise they would resolve to the host's libraries.
     find "$root" -type l -lname '/*' -printf '%p %l\n' | while read -r link target; do
         ln -sfnr -- "$root$target" "$link"
     done
-    printf '%s\n' "${names[*]}" >"$root.names"
 }
 
 _cross_file() {
@@ -65,10 +60,12 @@ _cross_file() {
     packages_install "gcc-${cpu//_/-}-linux-gnu" >&2
     cat <<MESON
 [binaries]
-c = ['$cpu-linux-gnu-gcc', '--sysroot=$root']
+# Without -B, the compiler prefers the C library of Debian's cross toolchain, which gets no security updates.
+c = ['$cpu-linux-gnu-gcc', '--sysroot=$root', '-B$root/usr/lib/$cpu-linux-gnu']
 ar = '$cpu-linux-gnu-gcc-ar'
 strip = '$cpu-linux-gnu-strip'
 pkgconfig = 'pkg-config'
+pkg-config = 'pkg-config'
 exe_wrapper = ['$(_cross_emulator "$1")', '-L', '$root']
 
 [properties]

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Cross-compiles the client for macOS with zig, which has the headers of macOS and a linker for it. The libraries are
-# compiled from Debian's source packages, once. To update them, delete $SHOAL_CACHE/macos-sources.
+# compiled from Debian's source packages, and again whenever Debian updates them.
 # Source this file after common.sh and packages.sh.
 
 declare -A macos_cpus=([amd64]=x86_64 [arm64]=aarch64)
@@ -13,7 +13,7 @@ macos_packages=(openssl jansson libyaml libsodium libuv1 libarchive zlib)
 # macos_dir ARCHITECTURE: prints the build directory.
 macos_dir() { printf '%s-darwin-%s' "$SHOAL_BUILD_RELEASE" "$1"; }
 
-# build_macos_client ARCHITECTURE: builds src/cmd/shoal in that architecture's macos_dir.
+# build_macos_client ARCHITECTURE [SETUP_OPTION]...: builds src/cmd/shoal in that architecture's macos_dir.
 build_macos_client() {
     local dir
     dir=$(macos_dir "$1")
@@ -23,7 +23,7 @@ build_macos_client() {
     _macos_cross_file "$1" >"$dir/cross.ini"
     # Meson does not notice that a library has changed.
     [[ ! $(_macos_root "$1")/lib -nt $dir/src/cmd/shoal ]] || rm -f -- "$dir/src/cmd/shoal"
-    SHOAL_BUILD_RELEASE=$dir build_release -Dclient_only=true --cross-file "$dir/cross.ini"
+    SHOAL_BUILD_RELEASE=$dir build_release -Dclient_only=true --cross-file "$dir/cross.ini" "${@:2}"
 }
 
 # macos_sbom ARCHITECTURE [--licenses]: like release_sbom.
@@ -41,7 +41,7 @@ build_macos_libraries() {
     mkdir -p "$root"/{include,lib/pkgconfig,versions}
     # These headers contain all of their code.
     install -D -p -m 644 -t "$root/include" /usr/include/xxhash.h
-    install -D -p -m 644 -t "$root/include/bsd/sys" /usr/include/bsd/sys/{cdefs,queue,tree}.h
+    install -D -p -m 644 -t "$root/include/bsd/sys" "$(dpkg -L libbsd-dev | grep '/bsd/sys$')"/{cdefs,queue,tree}.h
     for package in "${macos_packages[@]}"; do
         packages_source "$macos_sources/$package" "$package"
         install -D -p -m 644 -t "$root/usr/share/doc/$package" "$macos_sources/$package/debian/copyright"

@@ -5,13 +5,12 @@
 source "$SHOAL_ROOT/scripts/lib/packages.sh"
 
 _proxies=$SHOAL_CACHE/proxies
-_proxies_run() { machine_spawn "$1" "$2" env LD_LIBRARY_PATH="$MACHINES_DIR/shared/proxies/usr/lib/x86_64-linux-gnu" "${@:3}"; }
+_proxies_run() { machine_spawn "$1" "$2" env LD_LIBRARY_PATH="$MACHINES_DIR/shared/proxies$(dirname -- "$(host_loader)")" "${@:3}"; }
 
 # proxies_start POD_ADDRESS: starts haproxy on port 8081 and nginx on 8082 of m1, each with one worker and keep-alive.
 proxies_start() {
     local dir=$MACHINES_DIR/shared/proxies
-    [[ -x $_proxies/usr/bin/wrk ]] ||
-        packages_unpack "$_proxies" haproxy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1 nginx wrk libluajit2-5.1-2
+    [[ -x $_proxies/usr/bin/wrk ]] || packages_unpack_with_libraries "$_proxies" haproxy nginx wrk
     cp -r -- "$_proxies" "$dir"
     cat >"$dir/haproxy.cfg" <<CONFIG
 global

@@ -21,7 +21,8 @@ registry_start() {
         -keyout "$dir/key.pem" -out "$dir/request.pem" 2>/dev/null
     openssl x509 -req -in "$dir/request.pem" -CA "$dir/ca.pem" -CAkey "$dir/ca.key" -CAcreateserial -days 2 \
         -extfile <(printf 'subjectAltName=DNS:registry.lan\n') -out "$dir/cert.pem" 2>/dev/null
-    python3 -W ignore -c 'import crypt; print("shoal:" + crypt.crypt("secret", crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16)))' >"$dir/htpasswd"
+    # shellcheck disable=SC2016 # The bcrypt hash of the password.
+    say 'shoal:$2b$04$135kFjpVuJ5I1HwKzkCAOesHaXxP3RaWoevo1T8zs1Pn51G0BVsGm' >"$dir/htpasswd"
     cat >"$dir/config.yml" <<YAML
 version: 0.1
 log: {accesslog: {disabled: false}, level: warn}
@@ -63,14 +64,15 @@ registry_push() {
         "$2" "docker://$REGISTRY_HOST/$3"
 }
 
-# registry_index NAME REPOSITORY:TAG: points the tag at an index that lists its image for amd64 and for a foreign
+# registry_index NAME REPOSITORY:TAG: points the tag at an index that lists its image for this and for a foreign
 # architecture. Prints the digest of the index.
 registry_index() {
     local url=https://$REGISTRY_HOST/v2/${2%:*}/manifests/${2##*:} type=application/vnd.oci.image file=$MACHINES_DIR/shared/index
     local -a curl=(machine_exec "$1" curl -sSfk -u shoal:secret)
     "${curl[@]}" -H "Accept: $type.manifest.v1+json" -o "$file.manifest" "$url"
-    jq -nj --arg type "$type" --arg digest "$(_digest "$file.manifest")" --argjson size "$(stat -c %s "$file.manifest")" '
-        {schemaVersion: 2, mediaType: ($type + ".index.v1+json"), manifests: ["s390x", "amd64" | {
+    jq -nj --arg type "$type" --arg native "$(host_architecture)" \
+        --arg digest "$(_digest "$file.manifest")" --argjson size "$(stat -c %s "$file.manifest")" '
+        {schemaVersion: 2, mediaType: ($type + ".index.v1+json"), manifests: ["s390x", $native | {
             mediaType: ($type + ".manifest.v1+json"), digest: $digest, size: $size, platform: {os: "linux", architecture: .}}]}' >"$file"
     "${curl[@]}" -X PUT -H "Content-Type: $type.index.v1+json" --data-binary "@$file" "$url"
     _digest "$file"

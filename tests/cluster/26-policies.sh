@@ -17,7 +17,7 @@ spec:
     metadata: {labels: {app: echo}}
     spec:
       terminationGracePeriodSeconds: 1
-      volumes: [{name: usr, hostPath: {path: /usr}}, {name: lib, hostPath: {path: /usr/lib}}, {name: lib64, hostPath: {path: /usr/lib64}}]
+      volumes: [{name: usr, hostPath: {path: /usr}}, {name: lib, hostPath: {path: /usr/lib}}, {name: lib64, hostPath: {path: $(realpath -qe /usr/lib64 || echo /usr/lib)}}]
       containers:
         - name: main
           image: shoal.example/busybox:1

@@ -21,7 +21,9 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: pod-reader}
 YAML
 }
 _reporting_pod() {
-    cat <<'YAML'
+    local loader
+    loader=$(host_loader | sed 's,^/usr,/machine,')
+    cat <<YAML
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: report}
@@ -48,7 +50,7 @@ spec:
   containers:
   - name: main
     image: shoal.example/busybox:1
-    command: [/machine/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2, --library-path, "/machine/lib/x86_64-linux-gnu", /machine/bin/python3, /report/report.py]
+    command: [$loader, --library-path, ${loader%/*}, /machine/bin/python3, /report/report.py]
     env:
     - {name: PYTHONHOME, value: /machine}
     - {name: PYTHONPATH, value: /machine/lib/python3/dist-packages}

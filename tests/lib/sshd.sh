@@ -4,7 +4,7 @@
 # sshd_prepare: creates host-key and user-key in the shared directory. The packages are only unpacked, because installing
 # them would start a server on this host.
 sshd_prepare() {
-    packages_unpack "$MACHINES_DIR/shared/debian" openssh-server libwrap0 sudo
+    packages_unpack_with_libraries "$MACHINES_DIR/shared/debian" openssh-server sudo
     ssh-keygen -q -t ed25519 -N '' -f "$MACHINES_DIR/shared/host-key"
     ssh-keygen -q -t ed25519 -N '' -f "$MACHINES_DIR/shared/user-key"
 }

@@ -20,19 +20,18 @@ conformance_build() {
 }
 
 # Downloads the source package with separate package lists, so that the host needs no deb-src entry.
+# shellcheck disable=SC2154 # packages.sh defines _apt_get.
 _conformance_fetch_source() {
     local apt=$conformance_cache/apt log=$conformance_cache/source.log archive
-    _apt_lists_present || _apt_update
-    # shellcheck disable=SC2016 # apt-get expands the variable.
-    archive=$(apt-get indextargets --format '$(REPO_URI)' 'Release: bookworm' 'Component: main' | sed -n 1p)
-    [[ -n $archive ]] || die "the conformance suite comes from Debian 12, which is not among this host's package sources"
+    archive=$(packages_mirror Debian)
+    [[ -n $archive ]] || die "the conformance suite comes from Debian, which is not among this host's package sources"
     say "fetching the source package of Kubernetes"
     mkdir -p "$apt"/{lists/partial,cache/archives/partial,src,unpacked} "${_conformance_source%/*}"
     say "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $archive bookworm main" >"$apt/sources.list"
     local -a options=(-o "Dir::Etc::SourceList=$apt/sources.list" -o Dir::Etc::SourceParts=/nonexistent
         -o "Dir::State::Lists=$apt/lists" -o "Dir::Cache=$apt/cache")
-    quietly "$log" _apt_run "${options[@]}" update
-    (cd "$apt/src" && quietly "$log" _apt_run "${options[@]}" source --download-only kubernetes)
+    quietly "$log" "${_apt_get[@]}" "${options[@]}" update
+    (cd "$apt/src" && quietly "$log" "${_apt_get[@]}" "${options[@]}" source --download-only kubernetes)
     tar -xf "$apt"/src/kubernetes_*.orig.tar.gz -C "$apt/unpacked" --strip-components=1
     mv -T -- "$apt/unpacked" "$_conformance_source"
 }
