@@ -53,10 +53,14 @@ spec:
     command: [$loader, --library-path, ${loader%/*}, /machine/bin/python3, /report/report.py]
     env:
     - {name: PYTHONHOME, value: /machine}
+    - {name: OPENSSL_MODULES, value: ${loader%/*}/ossl-modules}
     - {name: PYTHONPATH, value: /machine/lib/python3/dist-packages}
     - {name: PYTHONDONTWRITEBYTECODE, value: "1"}
-    volumeMounts: [{name: usr, mountPath: /machine, readOnly: true}, {name: report, mountPath: /report}]
-  volumes: [{name: usr, hostPath: {path: /usr}}, {name: report, configMap: {name: report}}]
+    volumeMounts:
+    - {name: usr, mountPath: /machine, readOnly: true}
+    - {name: ssl, mountPath: /etc/ssl, readOnly: true} # Some versions of requests load the CA bundle on import.
+    - {name: report, mountPath: /report}
+  volumes: [{name: usr, hostPath: {path: /usr}}, {name: ssl, hostPath: {path: /etc/ssl}}, {name: report, configMap: {name: report}}]
 YAML
 }
 

@@ -26,7 +26,7 @@ class Libraries(unittest.TestCase):
             "SHOAL_CACHE": f"{self.dir}/cache",
             "SHOAL_BUILD_RELEASE": f"{self.dir}/build",
         }
-        self.write("apt.conf", f'Dir "{self.dir}"; APT::Get::Simulate true; APT::Sandbox::User root;')
+        self.write("apt.conf", f'Dir "{self.dir}"; APT::Get {{ Simulate true; Show-User-Simulation-Note false; }}; APT::Sandbox::User root;')
         self.write("etc/apt/sources.list", f"deb [trusted=yes] copy:{self.dir}/repository ./")
         for name in ["var/lib/apt/lists/partial", "var/cache/apt/archives/partial", "etc/apt/apt.conf.d", "etc/apt/preferences.d"]:
             (self.dir / name).mkdir(parents=True)
