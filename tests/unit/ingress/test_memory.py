@@ -3,6 +3,7 @@
 
 import contextlib
 import http.client
+import os
 import pathlib
 import resource
 import select
@@ -17,6 +18,7 @@ import unittest
 from rig import BEGIN, DOMAIN, END, NAME, Edge, address, backend, certificate, frame, frame2, listen, make_certificate, name, routes, text
 
 EXE = sys.argv.pop(1)
+os.environ.pop("MALLOC_PERTURB_", None)  # Meson sets it, and it makes the unused parts of allocations resident.
 PEAK_MB_MAX = 100
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 NO_WINDOW = frame2(4, 0, 0, struct.pack(">HI", 4, 0))
@@ -135,8 +137,10 @@ class Memory(unittest.TestCase):
                 client.sendall(b"GET / HTTP/1.1\r\nHost: none\r\n\r\n" * 1000)
 
     def test_unfinished_handshakes(self):
-        hello = b"\x01\x01\xff\xff" + bytes(16000)  # announces 128 KiB
-        self.expect_shed(self.attack(700, b"\x16\x03\x01" + struct.pack(">H", len(hello)) + hello, self.edge.https), 100)
+        # Announces 128 KiB and sends most of it, because current versions of OpenSSL allocate only what has arrived.
+        parts = [b"\x01\x01\xff\xff" + bytes(16000), *[bytes(16000)] * 7]
+        records = b"".join(b"\x16\x03\x01" + struct.pack(">H", len(part)) + part for part in parts)
+        self.expect_shed(self.attack(700, records, self.edge.https), 100)
 
     def test_idle_tls_connections_keep_no_buffers(self):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

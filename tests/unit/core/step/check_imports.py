@@ -18,7 +18,7 @@ import sys
 EVERYWHERE = None
 # Symbols (a trailing * matches the rest), the modules that may import them, and why that keeps the core pure.
 ALLOWED = [
-    ("memchr memcmp memcpy memmove memset strchr strcmp strcspn strlen strncat strncmp strrchr", EVERYWHERE,
+    ("bcmp memchr memcmp memcpy memmove memset strchr strcmp strcspn strlen strncat strncmp strrchr", EVERYWHERE,
      "work on memory that is handed in"),
     ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"model", "acme", "base/pod_rules"}, "the same, for text from users"),
     ("snprintf vsnprintf", EVERYWHERE,
@@ -104,6 +104,9 @@ def allowed(symbol, one):
               if any(name.endswith("*") and plain.startswith(name[:-1]) for name in names.split())]
     for modules in exact or prefix:
         if modules is EVERYWHERE or one.module in modules or one.name in modules:
+            return True
+        # A unit of a unity build combines several files. Only an ordinary build can tell them apart.
+        if re.search(r"-\d+$", one.name) and any(name.startswith(one.module + "/") for name in modules):
             return True
     return COMPILER.match(symbol) is not None
 
