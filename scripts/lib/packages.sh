@@ -1,13 +1,21 @@
 # shellcheck shell=bash
 # Installs missing Debian packages, or unpacks packages into a directory without installing them.
 
-_apt_get=(env DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends -o APT::Sandbox::User=root -o Dpkg::Use-Pty=0)
+_apt_get=(env DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends -o APT::Sandbox::User=root -o Dpkg::Use-Pty=0
+    -o DPkg::Lock::Timeout=900)
 
 has_apt() { command -v apt-get >/dev/null && command -v dpkg-query >/dev/null; }
 
 packages_missing() {
     comm -23 <(printf '%s\n' "$@" | sort -u) \
         <({ dpkg-query -W -f '${Package} ${db:Status-Status}\n' "$@" 2>/dev/null || true; } | sed -n 's/ installed$//p' | sort -u)
+}
+
+# packages_offered NAME: succeeds if the package is installed, or if this user can install it.
+packages_offered() {
+    has_apt || return 1
+    [[ -n $(packages_missing "$1") ]] || return 0
+    can_be_root && _apt_need_lists && _apt_cache show "$1" &>/dev/null
 }
 
 # packages_install NAME...: installs the missing packages. Returns quickly if there are none. Without apt, it cannot
