@@ -52,7 +52,7 @@ class Mutant(tempfile.TemporaryDirectory):
 
     def __enter__(self):
         subprocess.check_call(["cp", "-r", ROOT / "src", ROOT / "include", self.directory])
-        subprocess.check_call(["git", "apply", "-C1", self.patch.path], cwd=self.directory)
+        subprocess.check_call(["git", "apply", "--quiet", "-C1", self.patch.path], cwd=self.directory)
         for path, command, files in product_objects():
             if files & self.patch.files:
                 self._compile(path, shlex.split(command))
