@@ -19,6 +19,7 @@
 #include "dirtree/stream.h"
 #include "image/pack.h"
 #include "pipelines/step_files.h"
+#include "privileges.h"
 #include "repository/repository.h"
 #include "tar/tarball.h"
 
@@ -367,6 +368,8 @@ static void check_unchanged(const char *path, const struct stat *before)
 START_TEST(a_walker_survives_a_tree)
 {
     const int walker = _i % WALKERS_COUNT, tree = _i / WALKERS_COUNT;
+    if (walkers[walker].walk == walk_layer && !test_is_privileged("layer unpacking"))
+        return;
     struct stat directory, file;
     struct run run = {.walk = walkers[walker].walk, .tree_fd = open_directory(AT_FDCWD, "tree")};
     trees[tree].make(run.tree_fd);

@@ -98,6 +98,7 @@ START_TEST(a_tree_round_trips)
         "'s/[.][0-9]*$//' |"
         "sort > ../b; cd ..; grep -v ' l ' a > a1; grep -v ' l ' b > b1; sed -i '/^[.] /d' a1 b1; "
         "diff a1 b1");
+    shell("chmod u+w from/closed to/closed"); /* Otherwise, only root could remove them. */
 }
 END_TEST
 

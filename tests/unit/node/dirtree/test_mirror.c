@@ -181,6 +181,8 @@ START_TEST(everything_is_preserved)
     char note = 0;
     ck_assert_int_eq(fgetxattr(copied_fd, "user.note", &note, 1), 1);
     ck_assert_int_eq(note, 'a');
+    /* Otherwise, only root could remove them. */
+    ck_assert(fchmod(closed_fd, 0700) == 0 && fchmodat(to_fd, "dir/closed", 0700, 0) == 0);
     const int fds[] = {dir_fd, deep_fd, closed_fd, copied_fd};
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
         ck_assert_int_eq(close(fds[i]), 0);

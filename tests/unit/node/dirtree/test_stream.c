@@ -114,6 +114,7 @@ START_TEST(everything_is_transferred)
           "changes");
     shell("test \"$(cd from && " LIST ")\" = \"$(cd to && " LIST ")\"");
     ck_assert(stat("to/sparse", &status) == 0 && status.st_blocks < 2048);
+    shell("chmod u+w from/d/e to/d/e"); /* Otherwise, only root could remove them. */
 }
 END_TEST
 

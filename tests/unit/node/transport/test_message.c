@@ -1,4 +1,5 @@
 /* Tests stream messages, including connection limits and protocol violations. */
+#include "privileges.h"
 #include "rogue.h"
 
 static struct node alice;
@@ -414,7 +415,7 @@ int main(void)
     tcase_add_test(cases, an_idle_connection_closes_cleanly);
     tcase_add_test(cases, a_forgotten_peer_is_disconnected_silently);
     tcase_add_test(cases, incomplete_handshakes_expire_and_block_no_peer);
-    tcase_add_test(cases, a_subnet_is_blocked);
+    ADD_PRIVILEGED_TEST(cases, a_subnet_is_blocked); /* Some kernels restrict socket filters. */
     tcase_add_test(cases, noise_on_the_stream_port_is_counted_and_closed);
     tcase_add_test(cases, too_many_connections_are_rejected_on_both_sides);
     tcase_add_test(cases, a_client_cannot_send_gossip);
