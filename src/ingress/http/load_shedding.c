@@ -10,7 +10,7 @@
 static const struct budget budget = {
     /* Leaves room for 128 HTTP/2 uploads with full flow control windows, which take 12 MiB. */
     .connection_bytes_max = (size_t)16 << 20,
-    /* The state budget allows about 20,000 TLS connections. Both budgets are well below the
+    /* The state budget allows about 15,000 TLS connections. Both budgets are well below the
      * process's memory limit. */
     .total_bytes_max = {[BUDGET_BUFFERS] = (size_t)48 << 20, [BUDGET_STATE] = (size_t)384 << 20},
 };

@@ -122,8 +122,14 @@ static BIO *bio_new(void)
  * size. */
 static void charge_tls(struct stream *stream, int64_t before_bytes)
 {
+    static bool has_filled_caches;
     int64_t grown_bytes = tls_memory_bytes() - before_bytes;
     stream->tls_bytes += grown_bytes;
+    /* The first handshake fills OpenSSL's global caches. Closing its stream would not free them. */
+    if (!has_filled_caches && SSL_is_init_finished(stream->ssl)) {
+        has_filled_caches = true;
+        stream->tls_bytes = TLS_NEW_BYTES;
+    }
     if (grown_bytes > 0)
         stream_note_traffic((size_t)grown_bytes);
 }
@@ -344,7 +350,7 @@ void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
     if (ssl != NULL) {
         SSL_set_accept_state(ssl);
         SSL_set_bio(ssl, bio_new(), bio_new());
-        stream->tls_bytes = TLS_STATE_BYTES / 2; /* About what SSL_new allocated. */
+        stream->tls_bytes = TLS_NEW_BYTES;
     }
     if (data.size_bytes > 0 && ssl != NULL)
         receive_tls(stream, (const char *)data.data, data.size_bytes);

@@ -7,8 +7,10 @@
 #include "stream.h"
 
 /* Maximum memory of a TLS session that counts toward BUDGET_STATE. The rest counts toward
- * BUDGET_BUFFERS. */
-#define TLS_STATE_BYTES ((size_t)20 << 10)
+ * BUDGET_BUFFERS. An idle session of OpenSSL 3.5 takes up to 26 KiB. */
+#define TLS_STATE_BYTES ((size_t)28 << 10)
+/* About what SSL_new allocates. */
+#define TLS_NEW_BYTES (10 << 10)
 
 struct stream {
     uv_tcp_t tcp;
