@@ -40,8 +40,8 @@ need_root() {
     [[ $EUID -eq 0 ]] || die "must run as root to create namespaces, mounts and cgroups"
 }
 
-# as_root PROGRAM [ARGUMENT]...: runs it directly or through sudo, with the SHOAL_* and CK_* variables. It asks for a
-# password only on a terminal.
+# as_root PROGRAM [ARGUMENT]...: runs it directly or through sudo, with the variables of Shoal, Check and the
+# sanitizers. It asks for a password only on a terminal.
 as_root() {
     local name
     local -a sudo=(sudo) variables=(PYTHONDONTWRITEBYTECODE=1)
@@ -50,7 +50,7 @@ as_root() {
         return
     fi
     [[ -t 0 || -t 2 ]] || sudo+=(-n)
-    for name in "${!SHOAL_@}" "${!CK_@}" "${!NO_COLOR@}"; do variables+=("$name=${!name:-}"); done
+    for name in "${!SHOAL_@}" "${!CK_@}" "${!ASAN_@}" "${!UBSAN_@}" "${!NO_COLOR@}"; do variables+=("$name=${!name:-}"); done
     mkdir -p "$SHOAL_CACHE/images" # If root created these directories, the user could not write to them.
     "${sudo[@]}" env "${variables[@]}" "$@"
 }
