@@ -9,6 +9,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/backup_entry.h"
 #include "model/object/volume_attachment.h"
+#include "model/pod/local_image.h"
 #include "offsite.h"
 #include "output/output.h"
 
@@ -123,6 +124,37 @@ static json_t *find_users(json_t *names, const char *image)
         image = slash != NULL ? slash + 1 : NULL;
     }
     return users;
+}
+
+/* Gives `image` its local name if the backup has a tag of the namespace for it. */
+static void localize_image(const json_t *lines, const char *namespace_name, json_t *image)
+{
+    const char *name = json_text(image);
+    buf_auto_t local = BUF_INIT, tag = BUF_INIT;
+    if (model_image_is_local(name))
+        return;
+    const bool has_host = name[strcspn(name, ".:/")] != '/';
+    model_image_append_local(&local, name);
+    buf_printf(&tag, NAMESPACE_IMAGE_PREFIX "%s/%s%s%s", namespace_name,
+               has_host ? "" : "docker.io/", buf_text(&local) + strlen(MODEL_LOCAL_IMAGE_PREFIX),
+               strchr(strrchr(name, '/'), ':') == NULL ? ":latest" : "");
+    if (field_find(lines, "image", buf_text(&tag)) != NULL)
+        (void)json_string_set(image, buf_text(&local));
+}
+
+/* In 0.2.0, a name such as "team/app" could mean an image of the namespace. It now means an image
+ * of a registry, which may be someone else's (docs/adr/0218). */
+static void localize_images(const json_t *lines, const json_t *object)
+{
+    json_auto_t *queue = json_pack("[O*]", field_at(object, "spec"));
+    for (size_t i = 0; i < json_array_size(queue); i++) {
+        json_t *value = json_array_get(queue, i);
+        (void)json_array_extend(queue, value);
+        JSON_OBJECT_FOREACH (key, member, value)
+            (void)json_array_append(queue, member);
+        localize_image(lines, field_text(object, "metadata.namespace"),
+                       json_object_get(value, "image"));
+    }
 }
 
 static const char *find_node_for(const json_t *nodes, const char *architecture)
@@ -285,6 +317,9 @@ static int restore_lines(const struct offsite *offsite, json_t *lines, bool is_l
     int code = CLI_OK;
     print_source(cli, restore.backup);
     adapt_all(lines);
+    if (field_find(lines, "type", MODEL_ENTRY_NODE) == NULL) /* Version 0.2.0 made the backup. */
+        JSON_ARRAY_FOREACH (line, lines)
+            localize_images(lines, field_at(line, "object"));
     if (find_snapshot(&restore, lines, &error) < 0 ||
         backup_objects_select(cli, offsite->arguments, lines, &objects, &error) < 0)
         code = cli_fail(cli, &error);

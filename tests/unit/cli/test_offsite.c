@@ -748,6 +748,30 @@ START_TEST(no_earlier_object_is_given_the_address_of_a_gateway)
 }
 END_TEST
 
+/* clang-format off */
+#define IMAGES(own) "[{\"image\":\"" own "\"},{\"image\":\"team/public\"}]"
+
+static const struct fake_exchange with_own_image[] = {
+    OK(OPERATION "objects",
+       "{\"id\":\"01\"}\n{\"image\":\"namespaces.shoal.dev/a/docker.io/team/app:latest\"}\n"
+       LINE("deployments.apps/a/web", "\"object\":{\"metadata\":{\"namespace\":\"a\"},\"spec\":"
+            "{\"template\":{\"spec\":{\"containers\":" IMAGES("team/app") "}}}}") DONE),
+    OK(NULL, "{\"items\":[{\"metadata\":{\"name\":\"n\"},\"status\":{\"shoal\":{\"state\":\"alive\"}}}]}"),
+    OK(NULL, "{\"result\":\"restored\"}\n" DONE),
+    OK("GET /version", "{}"),
+    MISSING("GET /apis/apps/v1/namespaces/a/deployments/web"),
+    SENDS("POST /apis/apps/v1/namespaces/a/deployments" CREATE, IMAGES("localhost/team/app"), 201),
+};
+/* clang-format on */
+
+START_TEST(a_workload_of_0_2_0_keeps_the_image_of_its_namespace)
+{
+    struct fake_run run = FAKE_RUN(with_own_image, "restore", "--backup", "latest", "-A");
+    ck_assert_msg(run.code == 0, "%s", run.err);
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/offsite");
@@ -756,6 +780,7 @@ int main(void)
     tcase_add_test(tcase, a_pvc_waits_for_its_data_before_its_stateful_set_exists);
     tcase_add_test(tcase, a_volume_without_a_backup_is_not_restored_empty);
     tcase_add_test(tcase, naming_a_stateful_set_does_not_start_it_empty);
+    tcase_add_test(tcase, a_workload_of_0_2_0_keeps_the_image_of_its_namespace);
     tcase_add_test(tcase, a_volume_is_never_overwritten);
     tcase_add_test(tcase, no_object_takes_the_host_or_the_address_of_another);
     tcase_add_test(tcase, no_earlier_object_is_given_the_address_of_a_gateway);
