@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: .ci/in-debian .ci/run
+      - run: .ci/in-debian .ci/run full
       - uses: mamba-org/setup-micromamba@v2 # For zig, which compiles the client for macOS.
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/package
       - uses: actions/upload-artifact@v4
