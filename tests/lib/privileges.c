@@ -2,6 +2,7 @@
 
 #include <linux/capability.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -14,4 +15,12 @@ bool test_is_privileged(const char *what)
         return true;
     (void)dprintf(STDOUT_FILENO, "left out: %s\n", what);
     return false;
+}
+
+void test_leave_limited_root(void)
+{
+    const uid_t nobody = 65534;
+    if (!test_is_privileged("the root directory of workers") && geteuid() == 0 &&
+        setuid(nobody) != 0)
+        abort();
 }

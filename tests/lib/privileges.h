@@ -9,6 +9,10 @@
  * Otherwise prints "left out: `what`", which scripts/test repeats and counts. */
 bool test_is_privileged(const char *what);
 
+/* Makes root without those privileges an ordinary user. A worker process of root refuses to run
+ * unless it can create its own mount namespace. */
+void test_leave_limited_root(void);
+
 /* Like Check's functions, for tests that need those privileges. */
 #define ADD_PRIVILEGED_LOOP_TEST(tcase, test, first, end)                                          \
     (test_is_privileged(#test) ? tcase_add_loop_test(tcase, test, first, end) : (void)0)

@@ -485,6 +485,7 @@ END_TEST
 
 int main(void)
 {
+    test_leave_limited_root();
     (void)signal(SIGPIPE, SIG_IGN);
     (void)setenv("SSL_CERT_FILE", "/dev/null", 1); /* Loading all roots is slow. */
     Suite *suite = suite_create("node/registry");

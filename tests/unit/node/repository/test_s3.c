@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "fixture.h"
 #include "os/file.h"
+#include "privileges.h"
 #include "repository/s3.h"
 #include "storage/backend.h"
 
@@ -232,6 +233,7 @@ END_TEST
 
 int main(void)
 {
+    test_leave_limited_root();
     Suite *suite = suite_create("S3");
     TCase *client = tcase_create("client");
     tcase_set_timeout(client, 30);
