@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup_entry.h"
