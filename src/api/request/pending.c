@@ -52,9 +52,13 @@ void pending_submit_json(struct api_request *request, const struct core_request 
 static void on_fetched(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct api_request *request = request_resume(user);
-    (void)code, (void)message, (void)object; /* After a failure, this node's copy has to do. */
-    if (request != NULL)
-        request_restart(request);
+    (void)object;
+    if (request != NULL && code == ERROR_LIMIT) {
+        respond_header(request, "Retry-After", "1");
+        respond_error(request, ERROR_UNAVAILABLE, message);
+    } else if (request != NULL) {
+        request_restart(request); /* After another failure, this node's copy has to do. */
+    }
 }
 
 static void fetch_and_restart(struct api_request *request, const struct model_key *key,

@@ -157,11 +157,15 @@ static bool resume_deletion(struct core *core, const struct core_request *reques
 void commits_fetch(struct core *core, const struct core_request *request)
 {
     struct error error = ERROR_INIT;
+    const bool is_needed = involves_peers(core, request->key);
     /* Reads leave half of the table to writes. */
-    if (!involves_peers(core, request->key) || core->commits->count >= COMMITS_MAX / 2 ||
-        commits_begin(core, request, &error) < 0)
-        effects_reply(core->effects, request->id, ERROR_NONE, (struct bytes){.data = NULL}, "%s",
-                      "");
+    if (is_needed && core->commits->count < COMMITS_MAX / 2 &&
+        commits_begin(core, request, &error) == 0)
+        return;
+    const bool fails = is_needed && request->commit == CORE_COMMIT_PREFER_COORDINATED;
+    effects_reply(core->effects, request->id, fails ? ERROR_LIMIT : ERROR_NONE,
+                  (struct bytes){.data = NULL}, "%s",
+                  fails ? "too many requests are waiting for other nodes; try again" : "");
 }
 
 /* ---- Messages */

@@ -400,6 +400,8 @@ START_TEST(waiting_writes_are_limited)
         (void)swap(a, "{}");
     c.requests = 0;
     ck_assert_int_eq(await(swap(a, "{}"), 1), ERROR_UNAVAILABLE);
+    struct core_request read = {.verb = CORE_FETCH, .commit = CORE_COMMIT_PREFER_COORDINATED};
+    ck_assert_int_eq(await(send_request(a, read, ""), 1), ERROR_LIMIT);
 }
 END_TEST
 
