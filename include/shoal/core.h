@@ -196,7 +196,8 @@ enum core_verb {
     CORE_SET_ASIDE_DISCARD, /* An empty key discards all set-aside objects. */
     /* Merges the coordinator's version of `key` into this node's store. The reply has no payload,
      * and is a success even if the coordinator does not respond in time. With
-     * CORE_COMMIT_PREFER_COORDINATED, it waits long enough for a failed one to be replaced. */
+     * CORE_COMMIT_PREFER_COORDINATED, it waits long enough for a failed one to be replaced, and
+     * fails with ERROR_LIMIT if too many requests are waiting. */
     CORE_FETCH,
     CORE_VOLUME, /* Runs the operation `volume` on the PVC `key`. */
 };
