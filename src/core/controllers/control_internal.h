@@ -181,6 +181,7 @@ struct control_workload {
     uint32_t nodes_count;
     uint32_t slots_allocated_count;  /* Allocated slots; never shrinks. */
     boot_ms_t *vacant_since_boot_ms; /* One per allocated slot; NULL if no slot is vacant. */
+    struct slot_history stable; /* The last template whose rollout finished; zeroed if unknown. */
     struct slot_history *histories;
     uint32_t histories_count, histories_capacity;
     struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */

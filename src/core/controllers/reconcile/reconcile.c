@@ -401,6 +401,10 @@ static void schedule_progress_update(const struct reconcile_context *ctx,
     else if (view->adopted.any || (complete && !workload->complete))
         tasks_schedule(ctx->control, workload->key, now_boot_ms + PROGRESS_DELAY_MS);
     workload->complete = complete;
+    if (complete && !view->spec->paused &&
+        workload->stable.template_hash != workload->template_hash)
+        workload->stable = (struct slot_history){.generation = workload->generation,
+                                                 .template_hash = workload->template_hash};
 }
 
 static void reconcile_slots(const struct reconcile_context *ctx, struct control_workload *workload)
