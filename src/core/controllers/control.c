@@ -129,8 +129,6 @@ void control_node_changed(struct control *control, const struct store *store, ui
 struct occupancy {
     const struct control_view *view;
     const struct control_workload *workload;
-    uint64_t template_hash;
-    bool alone; /* No new pod may start next to an old one. */
     bool taken;
 };
 
@@ -143,8 +141,8 @@ static bool note_taken(void *context, const struct store_assignment_brief *assig
         assignment->wants_move ||
         pod_must_leave_node(occupancy->view, occupancy->workload, occupancy->workload->spec,
                             assignment->node, assignment->pod_uid);
-    occupancy->taken =
-        occupancy->alone || (assignment->template_hash == occupancy->template_hash && !moves);
+    occupancy->taken = !workload_may_overlap(occupancy->workload) ||
+                       (assignment->template_hash == occupancy->workload->template_hash && !moves);
     return !occupancy->taken;
 }
 
@@ -162,33 +160,13 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
         return;
     /* The slot may still have an old pod, whose node sent this offer because the new pod does not
      * fit there. */
-    uint32_t surge, unavailable;
-    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
-                           &unavailable);
-    struct occupancy occupancy = {.view = view,
-                                  .workload = workload,
-                                  .template_hash = workload->template_hash,
-                                  .alone = surge == 0 || workload->spec->paused};
+    struct occupancy occupancy = {.view = view, .workload = workload};
     store_each_assignment_brief_of_slot(view->store, &offer->slot, note_taken, &occupancy);
     if (occupancy.taken || workload_awaits_predecessor(ctx, workload) ||
         (offer->rebalance && !balance_accepts(ctx, workload, &offer->slot)))
         return;
-    char reason[PLACE_REASON_BYTES];
-    /* `pod_assign` checks an admitted pod, whose spec may be its own. */
-    enum place_verdict verdict = admission_is_required(workload)
-                                     ? PLACE_ELIGIBLE
-                                     : place_explain(workload->spec, self->record, reason);
-    struct volume_constraints place;
-    volume_constraints(view, workload->spec, offer->slot.ordinal, &place);
-    ctx->control->run_bytes += place.read_bytes + workload->attempt_bytes;
-    if (verdict != PLACE_ELIGIBLE)
-        decline_slot(ctx, workload, offer->slot.ordinal, reason, DECLINE_HOLD_MS);
-    else if (affinity_forbids(ctx->control, view, workload, reason) ||
-             (!admission_is_required(workload) && !volumes_allow(&place, self->record, reason)))
-        decline_slot(ctx, workload, offer->slot.ordinal, reason, SHORT_HOLD_MS);
-    else
-        (void)pod_assign_current(ctx, workload, offer->slot.ordinal,
-                                 &(struct assign_options){.decline_if_full = true});
+    (void)pod_assign(ctx, workload, offer->slot.ordinal, workload->template_hash,
+                     &(struct assign_options){.decline_if_full = true});
 }
 
 void control_offered(struct control *control, const struct control_view *view,

@@ -41,6 +41,11 @@ static inline uint64_t stretched_ms(const struct control_view *view, uint64_t ti
 /* How long other nodes wait before filling a slot that was never assigned. This lets the node that
  * received the workload offer the slot first. */
 #define FIRST_PLACEMENT_WAIT_MS 1000
+/* How long the node of an old pod offers its replacement, before other nodes take it in turn. */
+#define REPLACEMENT_SPAN_MS 3000
+/* How long an old pod of a rollout is missing before it is replaced. The update that allowed it to
+ * stop may arrive after the one that reports its end. */
+#define RESTORE_DELAY_MS 2000
 /* Time for a new assignment to reach competing nodes: a LAN round trip plus 20 ms of gossip
  * delay. */
 #define INTENT_ROUND_MS 100
@@ -87,18 +92,36 @@ static inline uint64_t stretched_ms(const struct control_view *view, uint64_t ti
 
 /* Per-slot state. Kept at 4 bytes, because there may be 100,000 slots. */
 struct control_slot {
-    uint16_t history; /* The version that the slot last ran; see `slot_history`. */
+    uint16_t history; /* The slot's base; see `slot_history`. */
     bool was_assigned;
     bool history_persisted : 1; /* The history entry is persisted. */
     bool given_up : 1;          /* A scale-down removed this slot, and kept a higher one. */
-    bool is_added : 1;          /* `proportional_divide` has yet to see this new slot. */
 };
 
+/* A slot's base: the last template that served there, or else the first that it ran. */
 struct slot_history {
     uint64_t generation;    /* The workload's generation; 0 if unknown. */
-    uint64_t template_hash; /* 0 if the template need not be remembered. */
+    uint64_t template_hash; /* 0 if the slot has no base. */
+    uint64_t next_hash;     /* The template that is replacing it, which a pause keeps; or 0. */
     bool has_record;        /* The pod came from a PodAdmission, which this node may lack. */
+    bool has_served;
 };
+
+/* A pod that a slot lacks. */
+struct vacancy {
+    uint64_t template_hash;
+    boot_ms_t since_boot_ms; /* BOOT_MS_NEVER while the pod may not be created yet. */
+    uint64_t previous_node;  /* The live node of the pod that it replaces as planned; or 0. */
+    uint32_t ordinal;
+    bool is_base;
+    bool is_optional; /* That pod may also stay, so only its node looks for another one. */
+    bool is_proposed_here;
+};
+
+static inline bool vacancy_is_due(const struct vacancy *vacancy)
+{
+    return vacancy->since_boot_ms != BOOT_MS_NEVER && !vacancy->is_optional;
+}
 
 struct control_offer {
     /* When the slot was offered; BOOT_MS_NEVER if no offer is outstanding. */
@@ -138,7 +161,7 @@ struct scaling {
 struct control_workload {
     /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */
     uint32_t attempt_bytes;
-    /* The slots at which interrupted offering and healing passes resume. */
+    /* The vacancies at which interrupted offering and healing passes resume. */
     uint16_t next_offered, next_healed;
     uint8_t uid[16]; /* Each key precedes its tree's links, so that they share a cache line. */
     RB_ENTRY(control_workload) by_uid;
@@ -179,8 +202,11 @@ struct control_workload {
     struct scaling scaling;
     /* For a per-node workload, the number of nodes at the last reconciliation. */
     uint32_t nodes_count;
-    uint32_t slots_allocated_count;  /* Allocated slots; never shrinks. */
-    boot_ms_t *vacant_since_boot_ms; /* One per allocated slot; NULL if no slot is vacant. */
+    uint32_t slots_allocated_count; /* Allocated slots; never shrinks. */
+    struct vacancy *vacancies;      /* As of the last reconciliation, by ordinal. */
+    uint32_t vacancies_count;
+    bool is_rolling;            /* A slot has had an old base since `stable` was set. */
+    bool was_empty;             /* It had no replicas at the last reconciliation. */
     struct slot_history stable; /* The last template whose rollout finished; zeroed if unknown. */
     struct slot_history *histories;
     uint32_t histories_count, histories_capacity;
@@ -255,8 +281,7 @@ struct control_pod {
                     */
     /* When the preempted pods must have exited; 0 until they are stopped. */
     boot_ms_t preempts_until_boot_ms;
-    /* Assign the slot to this node again once the pod is gone (stop-first rollout). */
-    bool replace;
+    bool is_new;                     /* It has never started, so the node must still be eligible. */
     struct control_lease *lease;     /* The lease on the pod's name; NULL if none was requested. */
     struct control_lease *run_lease; /* The lease shared by the pods of a parallel Job, or NULL. */
     /* When its leases end, as last sent to the shim; 0 if only the shim knows. */
@@ -273,10 +298,10 @@ struct control_pod {
     /* When the pod first ran under a taint that it tolerates only for a while; 0 if there is no
      * such taint. */
     boot_ms_t tainted_boot_ms;
-    boot_ms_t edited_boot_ms; /* When an edit of its standalone Pod first outdated it; or 0. */
-    bool containers_ready;    /* As the runtime last reported. */
-    bool needs_object;        /* A webhook gave it finalizers, and its mirror is not stored yet. */
-    bool changes_images;      /* Its containers are stopping, and will start with other images. */
+    boot_ms_t unwanted_boot_ms; /* Since when its slot has not wanted its template; or 0. */
+    bool containers_ready;      /* As the runtime last reported. */
+    bool needs_object;   /* A webhook gave it finalizers, and its mirror is not stored yet. */
+    bool changes_images; /* Its containers are stopping, and will start with other images. */
     /* When this node next tries to bind the pod's mirror; 0 until that is found necessary. */
     boot_ms_t bind_boot_ms;
     uint64_t followed_hlc; /* The version of its Pod object that `resize_follow` last saw, or 0. */
@@ -454,8 +479,7 @@ struct assign_options {
     /* Announce the assignment and wait INTENT_ROUND_MS for competing nodes before starting. */
     bool round;
     bool decline_if_full; /* Publish a decline if the pod does not fit. */
-    bool stop_first; /* This node stopped the slot's previous pod before starting the new one. */
-    bool preempts;   /* The pod does not fit until pods of lower priority have stopped. */
+    bool preempts;        /* The pod does not fit until pods of lower priority have stopped. */
     struct rank_end ended;
     const uint64_t *notify_first; /* Nodes that are notified before all others. */
     size_t notify_first_count;
@@ -490,6 +514,8 @@ bool custom_objects_prefix(const struct store_object *definition, const char *na
                            char ret_text[static MODEL_KEY_TEXT_BYTES_MAX]);
 
 /* ---- state/disk_wait.c: waiting for this node's disk */
+#define DISK_STUCK_REASON "the disk is full or slow"
+
 void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence);
 void pod_forget_disk(struct control *control, struct control_pod *pod);
 /* Returns true if disk writes are stalled. Waiting workloads are reconciled when writes resume. */
@@ -554,10 +580,13 @@ void pod_set_state(struct control_pod *pod, enum control_pod_state state);
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
                       struct slot_history history);
-/* Takes the assignment's version as that of its slot, unless the slot has run a newer one. The
- * slot may have been scaled away, but its ordinal must be below SLOTS_MAX. */
+/* Returns true if the template is the current one, or one that the slot keeps. */
+bool slot_uses_template(const struct control_workload *workload, uint32_t ordinal,
+                        uint64_t template_hash);
+/* Takes the version of a stored assignment as its slot's base, unless the slot has a better one.
+ * The slot may have been scaled away. */
 void history_note(struct control_workload *workload, const struct wire_assignment *assignment);
-/* Calls `history_note` and persists the result. Call this before releasing the local assignment. */
+/* Persists the slot's base. Call this before releasing the local assignment. */
 void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
                      const struct wire_assignment *assignment);
 /* Deletes the slot history of a deleted workload. */
@@ -568,13 +597,12 @@ void workload_allocate_slots(struct control_workload *workload, uint32_t count);
 bool keys_share_namespace(const char *a, const char *b);
 
 /* ---- state/vacancies.c */
-/* Returns when the slot became vacant; BOOT_MS_NEVER if it is assigned or not reconciled yet. */
-boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t ordinal);
-void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, boot_ms_t boot_ms);
-/* Resizes the array of vacancy times. The times of new slots are unknown. */
-void vacancies_resize(struct control_workload *workload, uint32_t slots_allocated_before);
-/* Frees the array of vacancy times if no slot is vacant. Returns true if a slot is vacant. */
-bool vacancies_trim(struct control_workload *workload);
+/* Returns NULL if the slot lacks no pod of the template. O(log vacancies). */
+const struct vacancy *vacancy_find(const struct control_workload *workload, uint32_t ordinal,
+                                   uint64_t template_hash);
+/* Returns the slot that declines of such a pod name. A slot's two pods are declined separately. */
+struct wire_slot vacancy_decline_key(const struct control_workload *workload, uint32_t ordinal,
+                                     uint64_t template_hash);
 
 /* ---- state/work_queue.c */
 /* Schedules the object's controllers no later than `boot_ms`. */
@@ -600,6 +628,9 @@ uint64_t workload_predecessor_holder(const struct control *control, const struct
 /* Schedules a reconciliation no later than `boot_ms`. */
 void workload_schedule(struct control *control, struct control_workload *workload,
                        boot_ms_t boot_ms);
+/* Returns true if the time has come. Otherwise schedules a reconciliation for it. */
+bool workload_has_reached(const struct reconcile_context *ctx, struct control_workload *workload,
+                          boot_ms_t boot_ms);
 /* Cancels the scheduled reconciliation. */
 void workload_unschedule(struct control *control, struct control_workload *workload);
 struct control_workload *workloads_next_due(const struct control *control);
@@ -623,8 +654,7 @@ void workloads_schedule_by_key(struct control *control, const char *key, boot_ms
 void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
 /* Returns true if an assignment in `state` no longer occupies its slot. */
 bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state);
-/* Drops the offers of slots that have a current pod, or all offers if `assignments` is NULL. */
-void offers_forget(struct control_workload *workload, const struct slot_assignments *assignments);
+void offers_forget(struct control_workload *workload);
 void workload_insert(struct control *control, struct control_workload *workload);
 void workload_remove(struct control *control, struct control_workload *workload);
 /* Reports that an autoscaler's decision for the workload with this key has changed. */
@@ -692,6 +722,14 @@ void workload_view_fini(struct workload_view *view);
 bool pod_must_leave_node(const struct control_view *view, const struct control_workload *workload,
                          const struct model_workload *spec, uint64_t node,
                          const uint8_t pod_uid[static 16]);
+
+/* ---- workload/bases.c */
+/* Updates the bases of the slots from their pods, and adds them to `view`. O(slots). */
+void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
+                  struct workload_view *view);
+/* Remembers how far the rollout has come, and sets `workload->stable` if it has finished. */
+void bases_note_actions(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct workload_view *view, const struct slot_action *actions);
 
 /* ---- workload/node_death_backoff.c */
 /* Returns how many nodes in a row died soon after starting a pod of the current template. */
@@ -773,15 +811,12 @@ void object_submit_if_current(const struct reconcile_context *ctx,
                               const struct store_object *object, const json_t *document);
 
 /* ---- lifecycle/assign.c */
-/* Reserves resources and assigns the slot to a new local pod of `version`. The pod starts when it
- * is due and its assignment is durable. Returns false, after declining if requested, if the pod
- * does not fit or the disk is stuck. */
+/* Admits a new pod of the template to this node; nothing else creates assignments. It checks the
+ * pod as webhooks mutated it: eligibility, anti-affinity, volumes and resources. The pod starts
+ * when it is due and its assignment is durable. Returns false, after declining if requested, if a
+ * check fails or the disk is stuck. */
 bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
-                const struct version *version, uint32_t ordinal,
-                const struct assign_options *options);
-/* Like `pod_assign`, with the workload's current version. */
-bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
-                        uint32_t ordinal, const struct assign_options *options);
+                uint32_t ordinal, uint64_t template_hash, const struct assign_options *options);
 /* Reserves the slot for the next attempt of its gang, if this node may still run it. Call this in
  * the step that frees the resources of a rank of `attempt`. */
 void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -828,8 +863,7 @@ void leases_free(struct control *control);
  * report, or NULL. */
 void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod,
               const struct wire_assignment *status);
-void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
-              bool replace);
+void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason);
 void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason);
 /* Like `pod_disrupt`, but an unfinished pod also gets a DisruptionTarget condition with the reason
  * `cause` (lifecycle/phase.h). */
@@ -881,26 +915,13 @@ void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
 void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
                       struct wire_assignment *assignment, const struct wire_assignment *status);
 
-/* ---- pods/tolerations.c */
-#define DISK_STUCK_REASON "the disk is full or slow"
-
-/* Evicts the local pods whose tolerationSeconds for a taint of this node have passed. */
-void tolerations_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+/* ---- reconcile/evictions.c */
+void evictions_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct slot_assignments *slots, const struct slot_action *actions);
 
 /* ---- reconcile/objects.c */
 /* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
 void tasks_run(const struct reconcile_context *ctx);
-
-/* ---- reconcile/per_node.c: workloads with one pod on each eligible node */
-/* Decides what happens to the local pod when this node is no longer eligible. A label mismatch or a
- * NoExecute taint stops the pod; other taints do not. */
-void per_node_withdraw(const struct reconcile_context *ctx, const struct workload_view *view,
-                       struct slot_action *action);
-/* Fills this node's slot if it is vacant. No other node can take the slot, so the pod starts
- * immediately, or the node declines and retries. */
-void per_node_fill(const struct reconcile_context *ctx, struct control_workload *workload,
-                   struct candidates *candidates, const struct slot_assignments *slot,
-                   const struct slot_action *action);
 
 /* ---- reconcile/reconcile.c */
 /* Returns true if a recreated Pod must wait until the old pod is gone or its node is dead, so that
@@ -909,9 +930,8 @@ bool workload_awaits_predecessor(const struct reconcile_context *ctx,
                                  const struct control_workload *workload);
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 
-/* ---- reconcile/replace_pods.c */
-void slots_advance(const struct reconcile_context *ctx, struct control_workload *workload,
-                   struct candidates *candidates, const struct slot_assignments *assignments,
-                   const struct slot_action *actions);
+/* ---- reconcile/surplus.c */
+void surplus_stop(const struct reconcile_context *ctx, struct control_workload *workload,
+                  const struct slot_assignments *slots, const struct slot_action *actions);
 
 #endif

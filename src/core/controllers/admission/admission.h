@@ -51,8 +51,8 @@ struct workload_admission {
 struct admission_need {
     uint32_t ordinal;
     bool is_vacant;
-    bool wants_history; /* It is to run its previous template. */
-    bool has_fallback;  /* That template has a fresh record. */
+    bool has_fallback; /* The slot's base has a fresh record. */
+    uint64_t template_hash;
 };
 
 /* ---- slots.c */
@@ -78,7 +78,7 @@ bool admission_allows_pod(const struct reconcile_context *ctx, struct control_wo
 /* Decodes the slot's next pod if the workload's `spec` does not stand for it. */
 bool admission_slot_version(const struct reconcile_context *ctx,
                             const struct control_workload *workload, uint32_t ordinal,
-                            struct version *ret_version);
+                            uint64_t template_hash, struct version *ret_version);
 /* Returns false if `body` is not the template that the assignment's record has admitted. */
 bool admission_allows_start(const struct store *store, const struct control_workload *workload,
                             const struct wire_assignment *assignment, struct bytes body);

@@ -209,19 +209,16 @@ bool admission_allows_start(const struct store *store, const struct control_work
 
 bool admission_slot_version(const struct reconcile_context *ctx,
                             const struct control_workload *workload, uint32_t ordinal,
-                            struct version *ret_version)
+                            uint64_t template_hash, struct version *ret_version)
 {
     const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
     struct admission_record record;
     if (!admission_is_required(workload) || workload->controller->per_node || object == NULL)
         return false;
-    if (!admission_find_fresh(ctx->control, ctx->view->store, workload, ordinal,
-                              workload->template_hash, &record) &&
-        (ordinal >= workload->slots_count ||
-         !admission_find_fresh(ctx->control, ctx->view->store, workload, ordinal,
-                               slot_history(workload, ordinal).template_hash, &record)))
-        return false;
-    if (record.mutation == workload->admission->mutation)
+    if (!admission_find_fresh(ctx->control, ctx->view->store, workload, ordinal, template_hash,
+                              &record) ||
+        record.mutation ==
+            (template_hash == workload->template_hash ? workload->admission->mutation : 0))
         return false;
     const struct bytes body = record.mutation != 0 ? record.workload : object->body;
     ctx->control->run_bytes += parse_cost_bytes(body);

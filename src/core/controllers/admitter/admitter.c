@@ -132,7 +132,7 @@ static bool request(const struct reconcile_context *ctx, struct control_workload
     if (is_requested || count > workload->admission->successes_count)
         return is_requested;
     const bool is_stored =
-        version_newest_of(ctx->view, workload, wanted.generation, wanted.template_hash, &version);
+        version_newest_of(ctx->view, workload, 0, wanted.template_hash, &version);
     struct admission_record draft = {.name.template_hash = wanted.template_hash,
                                      .workload = version.body};
     pod_generate_uid(ctx->control, draft.pod_uid);
@@ -170,15 +170,13 @@ static void serve(const struct reconcile_context *ctx, struct control_workload *
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     const bool is_late =
         slot->lost_boot_ms != 0 && now_boot_ms >= slot->lost_boot_ms + FAILOVER_WAIT_MS;
-    const bool falls_back =
-        need->is_vacant && !need->has_fallback && !workload->controller->per_node &&
-        history.template_hash != 0 &&
-        (need->wants_history || is_late || now_boot_ms < state->retry_boot_ms) &&
-        version_is_stored(ctx->view, workload, history);
+    const bool falls_back = need->is_vacant && !need->has_fallback &&
+                            !workload->controller->per_node && history.template_hash != 0 &&
+                            (need->template_hash == history.template_hash || is_late ||
+                             now_boot_ms < state->retry_boot_ms) &&
+                            version_is_stored(ctx->view, workload, history);
     const struct slot_history wanted =
-        falls_back ? history
-                   : (struct slot_history){.generation = workload->generation,
-                                           .template_hash = workload->template_hash};
+        falls_back ? history : (struct slot_history){.template_hash = need->template_hash};
     const bool is_first_attempt =
         wanted.template_hash == history.template_hash && slot->failed_hash != history.template_hash;
     if (is_first_attempt && (is_late || now_boot_ms < state->unavailable_until_boot_ms) &&
@@ -307,8 +305,7 @@ static bool is_awaited(const struct reconcile_context *ctx, const struct control
         review->ordinal >= workload->admission->slots_count ||
         workload->admission->slots[review->ordinal].used_id > review->used_id)
         return false;
-    return (review->template_hash == workload->template_hash ||
-            review->template_hash == slot_history(workload, review->ordinal).template_hash) &&
+    return slot_uses_template(workload, review->ordinal, review->template_hash) &&
            !admission_find_fresh(ctx->control, ctx->view->store, workload, review->ordinal,
                                  review->template_hash, &record);
 }

@@ -17,16 +17,13 @@ static void match_previous_templates(const struct reconcile_context *ctx,
             ? workload->admission->is_template_matched
             : !hooks_exist(&ctx->control->hooks, ctx->view->store, &model_kind_pod))
         return;
-    for (uint32_t i = 0; i < workload->slots_count && !matches; i++) {
-        const struct slot_history history = slot_history(workload, i);
+    for (uint32_t i = 0; i < 2 * workload->slots_count && !matches; i++) {
+        const uint64_t hash = i % 2 == 0 ? actions[i / 2].base : actions[i / 2].target;
         version_auto_t version = {.spec = NULL};
-        if (slots[i].count > 0 || actions[i].fill != SLOT_FILL_HISTORY ||
-            history.template_hash == workload->template_hash ||
-            history.template_hash == checked_hash)
-            continue;
-        if (version_newest_of(ctx->view, workload, history.generation, history.template_hash,
-                              &version)) {
-            checked_hash = history.template_hash;
+        if (hash != workload->template_hash && hash != checked_hash &&
+            slot_lacks_pod(&slots[i / 2], hash) &&
+            version_newest_of(ctx->view, workload, 0, hash, &version)) {
+            checked_hash = hash;
             matches = admission_is_matched(ctx, workload, &version);
         }
     }
@@ -99,51 +96,45 @@ static enum grant grant_of(const struct reconcile_context *ctx, struct control_w
     return record.is_gated ? GRANT_GATED : GRANT_FULL;
 }
 
-/* A slot that is due for the current template gets its previous one if only that is admitted. It
- * still needs a record for the current one, because the previous pod may fit on no node. */
-static enum grant restrict_vacant(const struct reconcile_context *ctx,
-                                  struct control_workload *workload, struct slot_action *action,
-                                  struct admission_need *need)
+/* Returns true if the slot needs a record for its target. An old pod stays until its replacement is
+ * admitted. A gated replacement of the same name cannot be created, and so never loses its gates,
+ * until the old pod is gone. */
+static bool restrict_target(const struct reconcile_context *ctx, struct control_workload *workload,
+                            const struct slot_assignments *slot, struct slot_action *action,
+                            struct admission_need *need)
 {
-    const struct slot_history history = slot_history(workload, need->ordinal);
-    const bool has_history = history.template_hash != 0 && !workload->controller->per_node &&
-                             history.template_hash != workload->template_hash &&
-                             version_is_stored(ctx->view, workload, history);
-    need->wants_history = has_history && action->fill == SLOT_FILL_HISTORY;
-    const enum grant current =
-        need->wants_history ? GRANT_NONE
-                            : grant_of(ctx, workload, need->ordinal, workload->template_hash);
-    const enum grant previous = current == GRANT_NONE && has_history
-                                    ? grant_of(ctx, workload, need->ordinal, history.template_hash)
-                                    : GRANT_NONE;
-    need->has_fallback = previous != GRANT_NONE;
-    action->fill = current == GRANT_FULL    ? SLOT_FILL
-                   : previous == GRANT_FULL ? SLOT_FILL_HISTORY
-                                            : SLOT_FILL_WAIT;
-    return need->wants_history ? previous : current;
+    const struct slot_history base = slot_history(workload, need->ordinal);
+    if (!slot_lacks_pod(slot, action->target) || (action->waits && slot->running == 0) ||
+        (workload->controller->runs_to_completion && slot->count > 0))
+        return false;
+    const enum grant grant = grant_of(ctx, workload, need->ordinal, action->target);
+    action->awaits_record = grant != GRANT_FULL;
+    if (grant != GRANT_NONE)
+        return false;
+    action->keeps_pods |= action->base == 0;
+    if (!need->is_vacant || workload->controller->per_node || base.template_hash == 0 ||
+        base.template_hash == action->target || !version_is_stored(ctx->view, workload, base))
+        return true;
+    /* The slot runs its base if only that is admitted. That may fit on no node, however. */
+    const enum grant fallback = grant_of(ctx, workload, need->ordinal, base.template_hash);
+    need->has_fallback = fallback != GRANT_NONE;
+    if (need->has_fallback) {
+        action->target = base.template_hash;
+        action->awaits_record = fallback != GRANT_FULL;
+    }
+    return true;
 }
 
-/* A denied replacement does not keep a pod on a node that it must leave. */
-static bool is_expelled(const struct reconcile_context *ctx,
-                        const struct control_workload *workload,
-                        const struct slot_assignments *slot)
+/* Returns true if the slot needs a record for its base. */
+static bool restrict_base(const struct reconcile_context *ctx, struct control_workload *workload,
+                          const struct slot_assignments *slot, struct slot_action *action,
+                          uint32_t ordinal)
 {
-    return slot->own.present && pod_must_leave_node(ctx->view, workload, workload->spec,
-                                                    slot->own.node, slot->own.pod_uid);
-}
-
-/* An old pod stays until its replacement is admitted. A gated replacement of the same name cannot
- * be created, and so never loses its gates, until the old pod is gone. */
-static enum grant restrict_replacement(const struct reconcile_context *ctx,
-                                       struct control_workload *workload, uint32_t ordinal,
-                                       const struct slot_assignments *slot,
-                                       struct slot_action *action)
-{
-    const enum grant grant = grant_of(ctx, workload, ordinal, workload->template_hash);
-    action->start_first = action->start_first && grant == GRANT_FULL;
-    action->stop_first =
-        action->stop_first && (grant != GRANT_NONE || is_expelled(ctx, workload, slot));
-    return grant;
+    if (!action->restores || action->waits || !slot_lacks_pod(slot, action->base))
+        return false;
+    const enum grant grant = grant_of(ctx, workload, ordinal, action->base);
+    action->restores = grant == GRANT_FULL;
+    return grant == GRANT_NONE;
 }
 
 void admission_restrict(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -155,22 +146,20 @@ void admission_restrict(const struct reconcile_context *ctx, struct control_work
     if (!admission_is_required(workload))
         return;
     MEM_AUTO struct admission_need *needs =
-        MEM_NEW_ARRAY(struct admission_need, workload->slots_count + 1);
+        MEM_NEW_ARRAY(struct admission_need, 2 * workload->slots_count + 1);
     size_t needs_count = 0;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        struct admission_need need = {.ordinal = i, .is_vacant = slots[i].count == 0};
-        enum grant grant = GRANT_FULL;
-        if (need.is_vacant && actions[i].fill != SLOT_FILL_WAIT)
-            grant = restrict_vacant(ctx, workload, &actions[i], &need);
-        else if (!need.is_vacant && !slots[i].current && !pod_info_is_finished(&slots[i].best) &&
-                 (actions[i].start_first || actions[i].stop_first))
-            grant = restrict_replacement(ctx, workload, i, &slots[i], &actions[i]);
-        if (grant == GRANT_NONE)
+        struct admission_need need = {.ordinal = i,
+                                      .is_vacant = slots[i].count == 0 && actions[i].base == 0,
+                                      .template_hash = actions[i].target};
+        if (restrict_base(ctx, workload, &slots[i], &actions[i], i))
+            needs[needs_count++] = (struct admission_need){
+                .ordinal = i, .is_vacant = true, .template_hash = actions[i].base};
+        if (restrict_target(ctx, workload, &slots[i], &actions[i], &need))
             needs[needs_count++] = need;
     }
     /* Recreate starts no pod while an old one remains, so it stops all of them or none. */
     for (uint32_t i = 0; i < workload->slots_count && workload->spec->strategy.recreate; i++)
-        actions[i].stop_first =
-            actions[i].stop_first && (needs_count == 0 || is_expelled(ctx, workload, &slots[i]));
+        actions[i].keeps_pods |= needs_count > 0;
     admitter_run(ctx, workload, needs, needs_count);
 }

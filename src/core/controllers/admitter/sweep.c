@@ -41,8 +41,7 @@ static bool is_wanted(const struct control_view *view, const struct control_work
     if (!workload_has_slot(workload, name.slot) ||
         !controller_wants(workload->controller, workload->spec, (uint32_t)name.slot))
         return false;
-    return name.template_hash == workload->template_hash ||
-           name.template_hash == slot_history(workload, (uint32_t)name.slot).template_hash;
+    return slot_uses_template(workload, (uint32_t)name.slot, name.template_hash);
 }
 
 /* Deletes the unused records that are condemned, and returns the IDs of all unused ones. */

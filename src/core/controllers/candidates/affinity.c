@@ -348,7 +348,7 @@ bool affinity_applies(const struct control *control, const struct control_view *
 }
 
 bool affinity_forbids(struct control *control, const struct control_view *view,
-                      const struct control_workload *workload,
+                      const struct control_workload *workload, const struct model_workload *spec,
                       char ret_reason[static PLACE_REASON_BYTES])
 {
     struct affinity affinity;
@@ -357,7 +357,7 @@ bool affinity_forbids(struct control *control, const struct control_view *view,
     bool forbid = false;
     if (self == NULL)
         return false;
-    find_rules(control, view, workload, workload->spec, true, &affinity);
+    find_rules(control, view, workload, spec, true, &affinity);
     control->run_bytes += affinity.cost_bytes;
     for (size_t i = 0; i < affinity.count && !forbid; i++) {
         struct affinity_rule *rule = &affinity.rules[i];

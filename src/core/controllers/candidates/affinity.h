@@ -61,7 +61,7 @@ bool affinity_applies(const struct control *control, const struct control_view *
  * the slot checks the other rules, because it knows its own recent placements. Adds its work
  * to `control->run_bytes`. */
 bool affinity_forbids(struct control *control, const struct control_view *view,
-                      const struct control_workload *workload,
+                      const struct control_workload *workload, const struct model_workload *spec,
                       char ret_reason[static PLACE_REASON_BYTES]);
 
 /* Visits the assignments that the rule selects, in no particular order. The callback returns false

@@ -147,6 +147,7 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
     if (candidates->found)
         return;
     candidates->found = true;
+    candidates->spec = spec;
     candidates->packs = spec->packs;
     candidates->nodes = MEM_NEW_ARRAY(struct place_candidate, ctx->view->members_count + 1);
     candidates->zones = MEM_NEW_ARRAY(uint8_t, ctx->view->members_count + 1);
@@ -182,21 +183,34 @@ void candidates_add_replica(struct candidates *candidates, uint64_t node)
     affinity_add(&candidates->affinity, candidates->members[index]);
 }
 
-bool candidates_allow_self(const struct reconcile_context *ctx,
-                           const struct control_workload *workload, struct candidates *candidates,
-                           uint32_t ordinal)
+struct candidates *candidates_of_template(const struct reconcile_context *ctx,
+                                          const struct control_workload *workload,
+                                          struct candidates *current, uint64_t template_hash)
 {
-    const struct control *control = ctx->control;
-    bool allow = true;
-    if (TAILQ_EMPTY(&control->with_rules))
-        return true; /* No workload has required rules. */
-    candidates_find(ctx, workload, workload->spec, candidates);
-    affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
-    for (size_t i = 0; i < candidates->count; i++)
-        if (candidates->nodes[i].node == control->config.node)
-            allow = affinity_allows(&candidates->affinity, candidates->members[i]);
-    affinity_restore(&candidates->affinity);
-    return allow;
+    if (template_hash == workload->template_hash) {
+        candidates_find(ctx, workload, workload->spec, current);
+        return current;
+    }
+    for (struct candidates *old = current->next; old != NULL; old = old->next)
+        if (old->spec->template_hash == template_hash)
+            return old;
+    struct version *version = MEM_NEW(struct version);
+    if (!version_newest_of(ctx->view, workload, 0, template_hash, version)) {
+        mem_free(version);
+        return NULL;
+    }
+    struct candidates *old = MEM_NEW(struct candidates);
+    *old = (struct candidates){.old_version = version, .next = current->next};
+    current->next = old;
+    candidates_find(ctx, workload, version->spec, old);
+    ctx->control->run_bytes += parse_cost_bytes(version->body) + old->affinity.cost_bytes;
+    return old;
+}
+
+bool candidate_is_as_liked(const struct candidates *candidates, const struct place_candidate *a,
+                           const struct place_candidate *b)
+{
+    return a->points + (candidates->packs ? PACK_PREFERENCE / 2 : 0) >= b->points;
 }
 
 struct place_candidate candidate_at(const struct candidates *candidates, size_t index)
@@ -209,11 +223,24 @@ struct place_candidate candidate_at(const struct candidates *candidates, size_t 
     return candidate;
 }
 
-void candidates_fini(struct candidates *candidates)
+static void free_candidates(struct candidates *candidates)
 {
     mem_free(candidates->nodes);
     mem_free(candidates->zones);
     mem_free(candidates->members);
     affinity_fini(&candidates->affinity);
+}
+
+void candidates_fini(struct candidates *candidates)
+{
+    while (candidates->next != NULL) {
+        struct candidates *old = candidates->next;
+        candidates->next = old->next;
+        free_candidates(old);
+        version_fini(old->old_version);
+        mem_free(old->old_version);
+        mem_free(old);
+    }
+    free_candidates(candidates);
     *candidates = (struct candidates){.found = false};
 }

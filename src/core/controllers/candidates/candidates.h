@@ -9,10 +9,13 @@
 /* Maximum distinct zones. All further zones count as one. */
 #define ZONES_MAX 64
 
-/* The nodes that may run any of a workload's pods, and how many replicas each has. Computed on
+/* The nodes that may run the pods of one template, and how many replicas each has. Computed on
  * first use in each reconciliation; a zeroed struct is not computed yet. */
 struct candidates {
     bool found;
+    const struct model_workload *spec;
+    struct version *old_version; /* Owns `spec` if that is an old template; else NULL. */
+    struct candidates *next;     /* Those of another template. Owned. */
     struct place_candidate *nodes;
     uint32_t *members; /* For each candidate, its index in `view->members`. */
     uint8_t *zones;    /* Per node: its index in the zone arrays below. */
@@ -40,23 +43,27 @@ void candidates_fini(struct candidates *candidates);
 void candidates_add_replica(struct candidates *candidates, uint64_t node);
 /* Counts the replicas on `node` toward its zone, or stops counting them. O(log n). */
 void candidates_count_in_zone(struct candidates *candidates, uint64_t node, bool counts);
-/* Returns true if inter-pod rules allow another pod of the slot on this node. */
-bool candidates_allow_self(const struct reconcile_context *ctx,
-                           const struct control_workload *workload, struct candidates *candidates,
-                           uint32_t ordinal);
+/* Returns the computed candidates of a template, or NULL if it is not stored on this node.
+ * `current` are those of the current template, and own the result. */
+struct candidates *candidates_of_template(const struct reconcile_context *ctx,
+                                          const struct control_workload *workload,
+                                          struct candidates *current, uint64_t template_hash);
+/* Returns true if the pod's own preferences rank `a` at least as high as `b`. */
+bool candidate_is_as_liked(const struct candidates *candidates, const struct place_candidate *a,
+                           const struct place_candidate *b);
 struct place_candidate candidate_at(const struct candidates *candidates, size_t index);
 
 /* ---- declines.c */
 /* Publishes why this node does not accept the slot. `hold_ms` is DECLINE_HOLD_MS if the pod does
  * not fit, or REJECTED_HOLD_MS if it could not start. */
 void decline_slot(const struct reconcile_context *ctx, struct control_workload *workload,
-                  uint32_t ordinal, const char *reason, uint32_t hold_ms);
+                  uint32_t ordinal, uint64_t template_hash, const char *reason, uint32_t hold_ms);
 bool decline_is_rejection(const struct wire_decline *decline);
 /* Retracts the declines of pods that fit now that capacity was freed. */
 void declines_retract(const struct reconcile_context *ctx);
-/* Declines with a pod's message as the reason, truncated at a character boundary. */
-void decline_with_message(const struct reconcile_context *ctx, struct control_workload *workload,
-                          uint32_t ordinal, struct bytes message, uint32_t hold_ms);
+/* Declines the replacement of a local pod. Truncates `message` at a character boundary. */
+void decline_pod(const struct reconcile_context *ctx, const struct control_pod *pod,
+                 struct bytes message, uint32_t hold_ms);
 
 /* ---- preference_list.c */
 /* A slot's preference list: the candidates that have not declined, in order. This node's own

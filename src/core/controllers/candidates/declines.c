@@ -50,18 +50,20 @@ bool decline_is_rejection(const struct wire_decline *decline)
 }
 
 void decline_slot(const struct reconcile_context *ctx, struct control_workload *workload,
-                  uint32_t ordinal, const char *reason, uint32_t hold_ms)
+                  uint32_t ordinal, uint64_t template_hash, const char *reason, uint32_t hold_ms)
 {
     boot_ms_t until_boot_ms = ctx->view->now.boot_ms + hold_ms;
-    if (hold_ms == DECLINE_HOLD_MS)
+    if (hold_ms == DECLINE_HOLD_MS && template_hash == workload->template_hash)
         remember(ctx->control, workload, ordinal, until_boot_ms);
-    publish(ctx, workload, ordinal, reason, hold_ms);
+    publish(ctx, workload, vacancy_decline_key(workload, ordinal, template_hash).ordinal, reason,
+            hold_ms);
     workload_schedule(ctx->control, workload, until_boot_ms);
 }
 
-void decline_with_message(const struct reconcile_context *ctx, struct control_workload *workload,
-                          uint32_t ordinal, struct bytes message, uint32_t hold_ms)
+void decline_pod(const struct reconcile_context *ctx, const struct control_pod *pod,
+                 struct bytes message, uint32_t hold_ms)
 {
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     size_t size_bytes = message.size_bytes;
     if (size_bytes > WIRE_DECLINE_REASON_BYTES_MAX) {
         size_bytes = WIRE_DECLINE_REASON_BYTES_MAX;
@@ -70,7 +72,8 @@ void decline_with_message(const struct reconcile_context *ctx, struct control_wo
     }
     buf_auto_t reason = BUF_INIT;
     buf_append(&reason, message.data, size_bytes);
-    decline_slot(ctx, workload, ordinal,
+    decline_slot(ctx, pod->workload, pod->ordinal,
+                 assignment != NULL ? assignment->template_hash : pod->workload->template_hash,
                  size_bytes > 0 ? buf_text(&reason) : "the pod could not start", hold_ms);
 }
 
@@ -82,8 +85,11 @@ static bool try_retract(const struct reconcile_context *ctx, const struct contro
     struct version version = {.spec = NULL};
     char reason[PLACE_REASON_BYTES];
     if (workload == NULL || decline->until_boot_ms <= ctx->view->now.boot_ms ||
-        !workload_has_slot(workload, decline->ordinal) ||
-        slot_vacant_since(workload, decline->ordinal) != BOOT_MS_NEVER)
+        !workload_has_slot(workload, decline->ordinal))
+        return true;
+    const struct vacancy *vacancy =
+        vacancy_find(workload, decline->ordinal, workload->template_hash);
+    if (vacancy != NULL && vacancy->previous_node == 0)
         return true;
     bool fits = ctx->view->pressure == NULL && version_current(ctx->view, workload, &version) &&
                 place_allocator_fits(&control->allocator, version.spec, reason);

@@ -43,11 +43,12 @@ static bool note_decliner(void *context, const struct wire_decline *decline,
 }
 
 static struct decliners decliners_of(const struct reconcile_context *ctx,
-                                     const struct control_workload *workload, uint32_t ordinal)
+                                     const struct control_workload *workload, uint32_t ordinal,
+                                     uint64_t template_hash)
 {
     struct decliners decliners = {
         .ctx = ctx, .generation = workload->generation, .first_until_boot_ms = BOOT_MS_NEVER};
-    struct wire_slot slot = workload_slot(workload, ordinal);
+    struct wire_slot slot = vacancy_decline_key(workload, ordinal, template_hash);
     store_each_decline_of_slot(ctx->view->store, ctx->view->now, &slot, note_decliner, &decliners);
     return decliners;
 }
@@ -63,7 +64,7 @@ static bool has_declined(const struct decliners *decliners, uint64_t node)
 bool slot_declined(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, uint64_t node)
 {
-    struct decliners decliners = decliners_of(ctx, workload, ordinal);
+    struct decliners decliners = decliners_of(ctx, workload, ordinal, workload->template_hash);
     bool declined = has_declined(&decliners, node);
     mem_free(decliners.nodes);
     return declined;
@@ -122,7 +123,7 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
     struct preferences preferences = {.decline_expiry_boot_ms = BOOT_MS_NEVER};
     if (candidates->count == 0)
         return preferences;
-    struct decliners decliners = decliners_of(ctx, workload, ordinal);
+    struct decliners decliners = decliners_of(ctx, workload, ordinal, spec->template_hash);
     struct volume_constraints place;
     volume_constraints(ctx->view, spec, ordinal, &place);
     ctx->control->run_bytes += place.read_bytes + RULE_BYTES * candidates->affinity.count;
@@ -133,6 +134,8 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
     for (size_t i = 0; i < candidates->count; i++) {
         const struct control_member *member = &ctx->view->members[candidates->members[i]];
         char reason[PLACE_REASON_BYTES];
+        if (!whole && workload->controller->per_node && member->node != ctx->control->config.node)
+            continue; /* That node has a slot of its own. */
         if (!volumes_allow(&place, member->record, reason) ||
             (!whole && (has_declined(&decliners, member->node) ||
                         !affinity_allows(&candidates->affinity, candidates->members[i]))))
@@ -151,11 +154,13 @@ struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
 {
     struct version own = {.spec = NULL};
     candidates_auto_t others = {.found = false};
-    const bool is_own = admission_slot_version(ctx, workload, ordinal, &own);
-    const struct model_workload *spec = is_own ? own.spec : workload->spec;
     candidates_find(ctx, workload, workload->spec, candidates);
+    const bool is_own =
+        admission_slot_version(ctx, workload, ordinal, candidates->spec->template_hash, &own);
+    const struct model_workload *spec = is_own ? own.spec : candidates->spec;
     /* Webhooks may have sent this pod to other nodes than its siblings. */
-    if (is_own && model_admitted_placement(own.body) != workload->admission->placement) {
+    if (is_own && (candidates->old_version != NULL ||
+                   model_admitted_placement(own.body) != workload->admission->placement)) {
         candidates = &others;
         candidates_find(ctx, workload, spec, candidates);
     }

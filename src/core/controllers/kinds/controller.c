@@ -16,14 +16,43 @@ const struct controller *controller_of(const char *key)
     return &controller_deployment;
 }
 
+uint32_t slot_count_pods(const struct slot_assignments *slot, uint64_t template_hash)
+{
+    uint32_t count = 0;
+    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next)
+        count +=
+            pod->template_hash == template_hash && pod->state != WIRE_ASSIGNMENT_STATE_STOPPING;
+    return count;
+}
+
+bool slot_lacks_pod(const struct slot_assignments *slot, uint64_t template_hash)
+{
+    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next)
+        if (pod->template_hash == template_hash && pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+            !pod->moves)
+            return false;
+    return template_hash != 0;
+}
+
+static struct slot_action default_action(const struct slot_assignments *slot, uint64_t current)
+{
+    if (slot->kept == NULL || slot->kept->template_hash == current)
+        return (struct slot_action){.target = current};
+    return (struct slot_action){.base = slot->kept->template_hash,
+                                .target = slot->current || slot->kept->moves ? current : 0};
+}
+
 struct slot_action *controller_actions(const struct controller *controller,
                                        const struct workload_view *view, boot_ms_t *ret_boot_ms)
 {
     struct slot_action *actions = MEM_NEW_ARRAY(struct slot_action, view->slots_count + 1);
-    const boot_ms_t boot_ms = controller->decide(view, actions);
+    for (uint32_t i = 0; i <= view->slots_count; i++) /* For the last one, see `view->first`. */
+        actions[i] = default_action(&view->slots[i], view->spec->template_hash);
+    const boot_ms_t boot_ms =
+        controller->decide != NULL ? controller->decide(view, actions) : BOOT_MS_NEVER;
     for (uint32_t i = 0; i < view->slots_count; i++)
         if (view->slots[i].given_up)
-            actions[i] = (struct slot_action){.fill = SLOT_FILL_WAIT, .idle = "it was scaled down"};
+            actions[i] = (struct slot_action){.waits = true, .idle = "it was scaled down"};
     if (ret_boot_ms != NULL)
         *ret_boot_ms = boot_ms;
     return actions;

@@ -34,8 +34,8 @@ struct pod_info {
     bool present;
     bool ready;
     bool available;  /* Has been Ready for spec.minReadySeconds. */
-    bool stop_first; /* The slot's previous pod on the same node was stopped first. */
-    bool moves;      /* The pod must leave its node once another node has taken the slot. */
+    bool moves;      /* The slot wants a replacement on another node. */
+    bool must_leave; /* The reason for that is a NoExecute taint. */
     bool awaited;    /* The node is unreachable, and the slot waits for it (pods/unreachable.h). */
     bool has_record; /* The assignment names a PodAdmission. */
     enum wire_assignment_state state;
@@ -46,38 +46,29 @@ struct pod_info {
     wall_ms_t created_wall_ms;
     wall_ms_t ready_wall_ms;
     uint32_t rank;
-    uint32_t attempt; /* The attempt of its gang that the pod has joined, or 0. */
+    uint32_t attempt;            /* The attempt of its gang that the pod has joined, or 0. */
+    const struct pod_info *next; /* Only in `slot_assignments.pods`. */
 };
-
-/* Placeholder node ID for pods that are on different nodes. */
-#define NODES_DIFFER UINT64_MAX
 
 /* A summary of one slot's valid assignments. A pod "serves" if it is available, or has finished and
  * keeps its slot. */
 struct slot_assignments {
-    struct pod_info best;      /* The pod that keeps the slot if there are several. */
-    struct pod_info newest;    /* The pod with the newest version. */
-    struct pod_info own;       /* The best local pod that is not terminating. */
-    struct pod_info own_other; /* A second local pod, when an old and a new one run together. */
-    struct pod_info adopted;   /* The worst local pod of an adopted Pod; never `own`. */
-    uint64_t own_newest;       /* Generation of the newest local pod, even if terminating. */
-    uint64_t history_template; /* Hash of the template that the slot last ran; 0 if unknown. */
-    uint32_t count;    /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
-    uint32_t running;  /* Assignments that are not terminating. */
-    uint64_t old_node; /* The node of the serving pod of an old template; 0 if none. */
-    /* Outdated pods that are neither serving nor terminating: their count, and their lowest and
-     * highest generation. */
-    uint32_t idle_count;
-    uint64_t idle_first, idle_last;
-    /* The node of the non-terminating pod of the current template; 0 if none. */
-    uint64_t current_node;
-    bool stop_first; /* The slot's previous pod was stopped before the current one started. */
-    bool old;        /* Some pod has an old template. */
-    bool current;    /* Some pod has the current template and is not terminating. */
-    bool started;    /* Some pod, of any template, has started and is not terminating. */
-    bool serves;     /* Some pod, of any template, is serving. */
-    bool done;       /* A pod of the current template serves. */
-    bool given_up;   /* A scale-down removed the slot. It appears vacant, and is never filled. */
+    struct pod_info best;        /* The pod that keeps the slot if there are several. */
+    struct pod_info newest;      /* The pod with the newest version. */
+    struct pod_info own;         /* The best local pod that is not terminating. */
+    const struct pod_info *pods; /* A list of all of them, which the view owns. */
+    /* The best pod that serves, or else the best that is not terminating; or NULL. */
+    const struct pod_info *kept;
+    /* As in `struct slot_history`, or 0. Only a reconciliation sets them (workload/bases.c). */
+    uint64_t base_template, next_template;
+    uint32_t count;   /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
+    uint32_t running; /* Assignments that are not terminating. */
+    bool old;         /* Some pod has an old template. */
+    bool current;     /* Some pod has the current template and is not terminating. */
+    bool started;     /* Some pod, of any template, has started and is not terminating. */
+    bool serves;      /* Some pod, of any template, is serving. */
+    bool done;        /* A pod of the current template serves. */
+    bool given_up;    /* A scale-down removed the slot. It appears vacant, and is never filled. */
     struct slot_outcome outcome;
 };
 
@@ -143,6 +134,7 @@ struct workload_view {
     wall_ms_t created_wall_ms, written_wall_ms;
     uint32_t slots_count;
     struct slot_assignments *slots;
+    struct slot_pod *slot_pods; /* The storage of their lists. */
     /* For per-node workloads only. `nodes` has each slot's node in ascending order; it is NULL for
      * other workloads. `misplaced_count` counts pods on nodes that should have none. */
     uint64_t *nodes;
@@ -161,26 +153,17 @@ struct workload_view {
 
 /* ---- Desired state */
 
-enum slot_fill {
-    SLOT_FILL, /* Fill with the current template. */
-    /* Use the slot's previous template, because the rollout has not reached this slot. */
-    SLOT_FILL_HISTORY,
-    SLOT_FILL_WAIT, /* Do not fill yet. */
-};
-
-/* The desired action for a slot. A zeroed struct means: fill the slot if it is vacant, otherwise do
- * nothing. */
+/* The pods that a slot should have. Those of other templates stop. */
 struct slot_action {
-    enum slot_fill fill; /* What to do if the slot is vacant. */
-    const char *idle;    /* Why a vacant slot needs no pod now; NULL if it needs one. */
-    /* If the slot has only old pods, `start_first` is tried before `stop_first`, as capacity
-     * allows. */
-    bool start_first; /* Start the new pod before stopping the old one, on the same node if
-                         possible. */
-    bool stop_first;  /* Stop the old pod, then start the new one. */
-    /* If the slot has two old pods, first stop any that never served. */
-    bool prune;
-    const char *stop; /* Why the pod must stop without a replacement; NULL if it need not. */
+    uint64_t target;    /* The template that the slot is to run; 0 if it is not its turn. */
+    uint64_t base;      /* The template that it runs until a pod of `target` serves; or 0. */
+    bool restores;      /* A lost pod of `base` is replaced by another one. */
+    bool surges;        /* Pods of both templates may run at once. */
+    bool keeps_pods;    /* For now, no pod stops because of its template. */
+    bool waits;         /* For now, no pod is created. */
+    bool awaits_record; /* That applies only to `target`, which is not admitted yet. */
+    const char *idle;   /* Why a vacant slot needs no pod now; NULL if it needs one. */
+    const char *stop;   /* Why the pod must stop without a replacement; NULL if it need not. */
 };
 
 struct controller {
@@ -195,12 +178,14 @@ struct controller {
      * while. A succeeded pod always keeps its slot. */
     bool failed_keeps_slot;
     /* Runs one pod on each eligible node. Each node manages only its own slot, which is number 0 in
-     * assignments. `decide` and `status` see one slot per eligible node (per_node.c). */
+     * assignments. `decide` and `status` see one slot per eligible node. */
     bool per_node;
     /* Pods run to completion. A finished slot is remembered and never runs again. */
     bool runs_to_completion;
     /* Replicas are interchangeable, so a scale-down chooses among them (workload/kept_slots.h). */
     bool chooses_slots;
+    /* The old templates of an unfinished rollout keep their slots (workload/bases.c). */
+    bool keeps_templates;
 
     uint32_t (*slots)(const struct model_workload *spec);
     /* Returns true if each slot is started at most once (pods/run_once.h). May be NULL. */
@@ -209,8 +194,8 @@ struct controller {
      * slot stop. If this callback is NULL, all slots are wanted and surplus pods stop
      * immediately. */
     bool (*wants)(const struct model_workload *spec, uint32_t ordinal);
-    /* Fills in `actions`, which has one zeroed entry per slot. Returns when the passage of time
-     * will change them, or BOOT_MS_NEVER. */
+    /* Edits `actions`, in which each slot keeps its pod, or else gets one of the current template.
+     * Returns when the passage of time will change them, or BOOT_MS_NEVER. May be NULL. */
     boot_ms_t (*decide)(const struct workload_view *workload, struct slot_action *actions);
     /* Returns true if a run-to-completion workload has finished. NULL if the kind never
      * finishes. */
@@ -246,9 +231,10 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_actio
 uint32_t replicas_to_run(const struct workload_view *workload);
 /* Returns true if all pods run the current template and are available, and none is surplus. */
 bool rollout_complete(const struct workload_view *workload);
-/* Returns true if the slot has a pod from a failed rollout: an outdated pod that never became
- * available to replace its predecessor. */
-bool slot_has_failed(const struct slot_assignments *slot);
+/* Returns how many pods of the template the slot has, without the terminating ones. */
+uint32_t slot_count_pods(const struct slot_assignments *slot, uint64_t template_hash);
+/* Returns true if the template is not 0, and the slot has no pod of it that will stay. */
+bool slot_lacks_pod(const struct slot_assignments *slot, uint64_t template_hash);
 /* Appends a name like web-7d4b9c6f5-x8k2p, from the workload name, template hash and pod UID. */
 void name_from_template(const struct model_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name);

@@ -38,9 +38,11 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         place += !slot->done || slot->running > 1;
         if (slot->current)
             continue;
-        actions[i].prune = slot_has_failed(slot);
-        actions[i].start_first = slot->serves && before < surge;
-        actions[i].stop_first = !slot->serves || missing < unavailable;
+        if (!slot->serves || missing < unavailable)
+            actions[i].base = 0;
+        actions[i].surges = actions[i].base != 0 && slot->running == 1 && before < surge;
+        if (actions[i].base == 0 || actions[i].surges)
+            actions[i].target = workload->spec->template_hash;
         missing += slot->serves; /* Later slots count this pod as already stopped. */
     }
     return BOOT_MS_NEVER;

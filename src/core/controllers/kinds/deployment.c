@@ -92,6 +92,7 @@ static void status(const struct workload_view *workload, json_t *status)
 const struct controller controller_deployment = {
     .kind = MODEL_KIND_DEPLOYMENT,
     .chooses_slots = true,
+    .keeps_templates = true,
     .slots = slots,
     .decide = rolling_decide,
     .name_pod = name_from_template,

@@ -33,7 +33,7 @@ static boot_ms_t apply_round(const struct workload_view *workload, struct slot_a
     const struct gang_round round = round_of(workload);
     const bool gathers = round.at_ms < GANG_GATHER_MS, holds = round.at_ms < GANG_HOLD_MS;
     for (uint32_t i = 0; i < workload->slots_count && !gathers; i++) {
-        actions[i].fill = SLOT_FILL_WAIT;
+        actions[i].waits = true;
         if (!holds && actions[i].stop == NULL && workload->slots[i].own.present)
             actions[i].stop = "not all pods of the gang could be scheduled";
     }
@@ -56,7 +56,7 @@ boot_ms_t gang_decide(const struct workload_view *workload, boot_ms_t retry_boot
     const boot_ms_t now_boot_ms = workload->now.boot_ms;
     if (gang_is_running(gang, now_boot_ms)) {
         for (uint32_t i = 0; i < workload->slots_count; i++)
-            actions[i].fill = SLOT_FILL_WAIT; /* A running attempt takes no new rank. */
+            actions[i].waits = true; /* A running attempt takes no new rank. */
         return gang->over_boot_ms;
     }
     const boot_ms_t next_boot_ms = now_boot_ms < gang->keep_until_boot_ms

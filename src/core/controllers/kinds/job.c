@@ -227,7 +227,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         boot_ms_t retry_boot_ms = retry_at(&slot->outcome);
         bool pauses = retry_boot_ms > workload->now.boot_ms;
         actions[i].idle = why_idle(workload, &run, i, too_many);
-        actions[i].fill = actions[i].idle != NULL ? SLOT_FILL_WAIT : SLOT_FILL;
+        actions[i].waits = actions[i].idle != NULL;
         actions[i].stop = why_stop(workload, slot, too_many);
         if (pauses && !over)
             next_boot_ms = min_u64(next_boot_ms, retry_boot_ms);

@@ -7,13 +7,6 @@ static uint32_t slots(const struct model_workload *spec)
     return spec->replicas;
 }
 
-static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
-{
-    for (uint32_t i = 0; i < workload->slots_count; i++)
-        actions[i].start_first = workload->slots[i].best.moves;
-    return BOOT_MS_NEVER;
-}
-
 static void status(const struct workload_view *workload, json_t *status)
 {
     const struct pod_counts *pods = &workload->pods;
@@ -28,7 +21,6 @@ const struct controller controller_replicaset = {
     .kind = MODEL_KIND_REPLICASET,
     .chooses_slots = true,
     .slots = slots,
-    .decide = decide,
     .name_pod = name_from_workload,
     .status = status,
 };
@@ -36,7 +28,6 @@ const struct controller controller_replicationcontroller = {
     .kind = MODEL_KIND_REPLICATIONCONTROLLER,
     .chooses_slots = true,
     .slots = slots,
-    .decide = decide,
     .name_pod = name_from_workload,
     .status = status,
 };

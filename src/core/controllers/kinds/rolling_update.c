@@ -1,59 +1,12 @@
-/* Rolling updates without a coordinator. Every node reads the same list of slots, by ordinal, and
- * acts on its own pods (proto/placement.md 5). There are three rules:
+/* The demand of a rolling update (proto/placement.md 5). A slot is *outdated* until a pod of its
+ * target serves. There are two rules:
  *
- * - Surge: the first maxSurge outdated slots start the new pod next to the old one, or on another
- *   node if both do not fit. Later slots that already have two pods count against this limit.
- * - Stop first: a serving old pod stops while the missing pods, plus the earlier pods that may be
- *   stopping now, number fewer than maxUnavailable.
- * - Renew: a slot that is not serving gets the new template, but at most maxSurge + maxUnavailable
- *   at a time, so that a broken template cannot spread by attrition. Other slots keep their
- *   template.
+ * - The first maxUnavailable outdated slots give up their base template.
+ * - Of the slots that have or want an old pod, the first maxSurge also run their target.
  *
- * Before any of these, an old pod that never served is stopped if its slot has another old pod
- * (`prune`). It uses up surge and may hold a port or capacity that the new pod needs. The next
- * rollout thus repairs any number of failed ones.
- *
- * Each node counts what others may be doing at the same moment, so late updates make it wait rather
- * than overshoot. */
+ * All other slots run only their base, so failures cannot spread a broken template. A node whose
+ * view is late finds more outdated slots ahead of its own, and waits. */
 #include "kinds/controller.h"
-
-struct rollout {
-    uint32_t surge, unavailable;
-    uint32_t starting; /* Slots whose current-template pod is not serving yet. */
-    uint32_t missing;  /* Slots without a serving pod. */
-    uint32_t doubled;  /* Outdated slots with two pods, even if both are old. */
-};
-
-static bool is_doubled(const struct slot_assignments *slot)
-{
-    return !slot->done && slot->running > 1;
-}
-
-static struct rollout rollout_of(const struct workload_view *workload)
-{
-    struct rollout rollout = {.starting = 0};
-    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &rollout.surge,
-                           &rollout.unavailable);
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        rollout.starting += workload->slots[i].current && !workload->slots[i].done;
-        rollout.missing += !workload->slots[i].serves && !workload->slots[i].given_up;
-        rollout.doubled += is_doubled(&workload->slots[i]);
-    }
-    return rollout;
-}
-
-/* Returns true if the serving old pod and the new pod are on the same node. Only then is the old
- * pod's node certain to know of the new pod and to wait until it serves. */
-static bool stands_beside(const struct slot_assignments *slot)
-{
-    return slot->current && slot->current_node != NODES_DIFFER &&
-           slot->current_node == slot->old_node;
-}
-
-bool slot_has_failed(const struct slot_assignments *slot)
-{
-    return slot->idle_count > 0 && (slot->old_node != 0 || slot->idle_last > slot->idle_first);
-}
 
 uint32_t replicas_to_run(const struct workload_view *workload)
 {
@@ -68,56 +21,101 @@ bool rollout_complete(const struct workload_view *workload)
     return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
 }
 
-/* Under Recreate, no new pod starts while any old pod remains. */
+/* Returns what the slot would run if there were no limits. Only an outdated slot has a base. */
+static struct slot_action unlimited_action(const struct workload_view *workload,
+                                           const struct slot_assignments *slot)
+{
+    const uint64_t base = slot->base_template;
+    uint64_t target = workload->spec->template_hash;
+    if (workload->spec->paused && base != 0)
+        target = slot->next_template != 0 ? slot->next_template : base;
+    return (struct slot_action){
+        .base = base != target ? base : 0, .target = target, .restores = true};
+}
+
+static uint32_t count_old_pods(const struct slot_assignments *slot, uint64_t target)
+{
+    return slot->running - slot_count_pods(slot, target);
+}
+
+/* What a slot loses with its base, from least to most. */
+enum base_value { BASE_REPLACED, BASE_MISSING, BASE_UNAVAILABLE, BASE_SERVING };
+
+static enum base_value base_value_of(const struct slot_assignments *slot,
+                                     const struct slot_action *action)
+{
+    if (slot_count_pods(slot, action->base) > 0)
+        return slot->serves ? BASE_SERVING : BASE_UNAVAILABLE;
+    return slot->running > 0 ? BASE_REPLACED : BASE_MISSING;
+}
+
+static void drop_bases(const struct workload_view *workload, uint32_t unavailable,
+                       struct slot_action *actions)
+{
+    const enum base_value last = workload->spec->paused ? BASE_MISSING : BASE_SERVING;
+    uint32_t used = 0, failing = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        failing +=
+            actions[i].base == 0 && !workload->slots[i].serves && !workload->slots[i].given_up;
+    for (enum base_value value = BASE_REPLACED; value <= last; value++) {
+        /* An updated pod that fails halts the rollout, but does not reverse it. */
+        used += value == BASE_SERVING ? failing : 0;
+        for (uint32_t i = 0; i < workload->slots_count && used < unavailable; i++) {
+            if (actions[i].base == 0 || base_value_of(&workload->slots[i], &actions[i]) != value)
+                continue;
+            actions[i].base = 0;
+            used++;
+        }
+    }
+}
+
+/* Returns true if the slot has a pod besides the one that it is entitled to, or will have. */
+static bool uses_surge(const struct slot_assignments *slot, const struct slot_action *action)
+{
+    if (action->base != 0)
+        return count_old_pods(slot, action->base) > 0;
+    return count_old_pods(slot, action->target) > 0 && slot->running > 1;
+}
+
+static void limit_surge(const struct workload_view *workload, uint32_t surge,
+                        struct slot_action *actions)
+{
+    uint32_t used = 0, kept = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        used += uses_surge(&workload->slots[i], &actions[i]);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_assignments *slot = &workload->slots[i];
+        struct slot_action *action = &actions[i];
+        if (uses_surge(slot, action))
+            action->surges =
+                action->base != 0 && slot_count_pods(slot, action->target) > 0 && kept++ < surge;
+        else if (action->base != 0 || count_old_pods(slot, action->target) > 0)
+            action->surges = used++ < surge;
+        if (action->base != 0 && !action->surges)
+            action->target = 0;
+    }
+}
+
+/* Under Recreate, no pod starts while an old one remains, unless a pause keeps that running. */
 static bool waits_for_old(const struct workload_view *workload)
 {
     for (uint32_t i = 0; i < workload->slots_count && workload->spec->strategy.recreate; i++)
-        if (workload->slots[i].old)
+        if (workload->slots[i].old && (!workload->spec->paused || workload->slots[i].running == 0))
             return true;
     return false;
 }
 
-/* Returns how to fill the slot. With `renew`, a slot that is not serving may get the current
- * template now. */
-static enum slot_fill fill_of(const struct workload_view *workload,
-                              const struct slot_assignments *slot, bool renew)
-{
-    bool ran_other =
-        slot->history_template != 0 && slot->history_template != workload->spec->template_hash;
-    return ran_other && !renew ? SLOT_FILL_HISTORY : SLOT_FILL;
-}
-
 boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions)
 {
-    const struct rollout rollout = rollout_of(workload);
-    bool paused = workload->spec->paused, waits = waits_for_old(workload);
-    /* Index of the slot among those that are outdated or still have two pods. */
-    uint32_t place = 0;
-    uint32_t serving_before = 0; /* Old pods of earlier slots that may be stopping now. */
-    /* Number of earlier slots that are outdated and have no serving pod. */
-    uint32_t broken_before = 0;
-    uint32_t doubled_behind = rollout.doubled;
+    const bool waits = waits_for_old(workload);
+    uint32_t surge, unavailable;
+    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
+                           &unavailable);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_assignments *slot = &workload->slots[i];
-        struct slot_action *action = &actions[i];
-        bool renew =
-            !paused && rollout.starting + broken_before < rollout.surge + rollout.unavailable;
-        action->fill = waits ? SLOT_FILL_WAIT : fill_of(workload, slot, renew);
-        if (slot->done || slot->given_up) {
-            /* The slot still uses surge until its old pod has stopped. */
-            place += slot->running > 1;
-            continue;
-        }
-        action->prune = !paused && slot_has_failed(slot);
-        doubled_behind -= is_doubled(slot);
-        action->start_first =
-            !paused && slot->serves && !is_doubled(slot) && place + doubled_behind < rollout.surge;
-        action->stop_first = slot->serves
-                                 ? !paused && rollout.missing + serving_before < rollout.unavailable
-                                 : renew;
-        place++;
-        serving_before += slot->serves && !stands_beside(slot);
-        broken_before += !slot->serves && !slot->current;
+        actions[i] = unlimited_action(workload, &workload->slots[i]);
+        actions[i].waits = waits;
     }
+    drop_bases(workload, unavailable, actions);
+    limit_surge(workload, surge, actions);
     return BOOT_MS_NEVER;
 }

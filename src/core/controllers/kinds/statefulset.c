@@ -34,7 +34,7 @@ static bool fill(const struct workload_view *workload, struct slot_action *actio
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         bool wanted = wants(workload->spec, i);
         if (!wanted || (workload->spec->in_order && !all_serve)) {
-            actions[i].fill = SLOT_FILL_WAIT;
+            actions[i].waits = true;
             actions[i].idle = wanted ? "waiting for earlier replicas to become Ready"
                                      : "the StatefulSet has no such replica";
         }
@@ -67,7 +67,7 @@ static void scale_down(const struct workload_view *workload, bool all_serve,
 struct rollout {
     uint32_t unavailable_max;
     uint32_t missing;  /* Replicas without a serving pod. */
-    uint32_t starting; /* Replicas whose current-template pod is not serving yet. */
+    uint32_t starting; /* Replicas whose current-template pod has never served. */
     /* Replaceable replicas seen so far. `stopping` counts those that are serving, and `renewed` the
      * others. */
     uint32_t stopping;
@@ -84,37 +84,37 @@ static struct rollout rollout_of(const struct workload_view *workload)
         if (!wants(workload->spec, i))
             continue;
         rollout.missing += !slot->serves;
-        rollout.starting += slot->current && !slot->done;
+        rollout.starting += slot->current && slot->base_template != workload->spec->template_hash;
     }
     return rollout;
 }
 
-/* Decides whether to replace one replica. Replicas below the partition or with the OnDelete
- * strategy are replaced only if they must leave their node. */
+/* Decides what a replica without a pod of the current template runs. */
 static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
                     struct slot_action *action)
 {
-    const struct model_strategy *strategy = &workload->spec->strategy;
     const struct slot_assignments *slot = &workload->slots[ordinal];
-    bool keeps = ordinal - workload->spec->first_ordinal < strategy->partition;
-    bool turn = slot->serves ? rollout->missing + rollout->stopping < rollout->unavailable_max
-                             : rollout->starting + rollout->renewed < rollout->unavailable_max;
-    bool ran_other =
-        slot->history_template != 0 && slot->history_template != workload->spec->template_hash;
-    if (action->fill == SLOT_FILL && ran_other && !strategy->on_delete && (keeps || !turn))
-        action->fill = SLOT_FILL_HISTORY;
-    if ((keeps || strategy->on_delete) && !slot->best.moves)
+    const uint64_t current = workload->spec->template_hash, base = slot->base_template;
+    if (ordinal - workload->spec->first_ordinal < workload->spec->strategy.partition) {
+        if (slot->kept != NULL || base != 0)
+            action->target = slot->kept != NULL ? slot->kept->template_hash : base;
+        action->base = 0;
         return;
-    action->stop_first = turn;
-    rollout->stopping += slot->serves;
-    rollout->renewed += !slot->serves;
+    }
+    const bool has_turn =
+        base == 0 || base == current ||
+        (slot->serves ? rollout->missing + rollout->stopping++
+                      : rollout->starting + rollout->renewed++) < rollout->unavailable_max;
+    action->target = has_turn ? current : 0;
+    action->base = has_turn ? 0 : base;
+    action->restores = true;
 }
 
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
     struct rollout rollout = rollout_of(workload);
     scale_down(workload, fill(workload, actions), actions);
-    for (uint32_t i = workload->slots_count; i > 0; i--)
+    for (uint32_t i = workload->slots_count; i > 0 && !workload->spec->strategy.on_delete; i--)
         if (wants(workload->spec, i - 1) && !workload->slots[i - 1].current)
             advance(workload, i - 1, &rollout, &actions[i - 1]);
     return BOOT_MS_NEVER;
@@ -168,6 +168,7 @@ const struct controller controller_statefulset = {
     .kind = MODEL_KIND_STATEFULSET,
     .has_stable_names = true,
     .leased = true,
+    .keeps_templates = true,
     .slots = slots,
     .wants = wants,
     .decide = decide,

@@ -72,30 +72,29 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
     return true;
 }
 
-/* Returns false if the data of the pod's PVCs is on another node, or they are too many. */
-static bool has_volumes(const struct reconcile_context *ctx, const struct model_workload *spec,
-                        uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
+/* Returns 0 if the pod may run here, given enough resources. Otherwise returns how long to decline
+ * it, with a reason. The other inter-pod rules are left to the preference list, because a proposer
+ * knows of its own offers. */
+static uint32_t objection_ms(const struct reconcile_context *ctx,
+                             const struct control_workload *workload,
+                             const struct model_workload *spec, uint32_t ordinal,
+                             char ret_reason[static PLACE_REASON_BYTES])
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     struct volume_constraints place;
-    if (spec->claims_count == 0 || self == NULL)
-        return true;
+    size_t count = 0;
+    if (self == NULL)
+        return 0;
+    if (place_explain(spec, self->record, ret_reason) != PLACE_ELIGIBLE)
+        return SHORT_HOLD_MS;
     volume_constraints(ctx->view, spec, ordinal, &place);
     ctx->control->run_bytes += place.read_bytes;
-    size_t count = 0;
+    if (!volumes_allow(&place, self->record, ret_reason) ||
+        affinity_forbids(ctx->control, ctx->view, workload, spec, ret_reason))
+        return SHORT_HOLD_MS;
     MEM_AUTO struct external_claim *claims =
         place.drivers_count > 0 ? externals_list(ctx->view, spec, ordinal, &count) : NULL;
-    return volumes_allow(&place, self->record, ret_reason) &&
-           externals_fit(ctx, claims, count, ret_reason);
-}
-
-/* Returns false if webhooks have made the pod unsuitable for this node. */
-static bool is_eligible(const struct control_member *self, const struct model_workload *spec,
-                        const struct admission_record *record,
-                        char ret_reason[static PLACE_REASON_BYTES])
-{
-    return record->name.id == 0 || self == NULL ||
-           place_explain(spec, self->record, ret_reason) == PLACE_ELIGIBLE;
+    return count == 0 || externals_fit(ctx, claims, count, ret_reason) ? 0 : DECLINE_HOLD_MS;
 }
 
 /* Gives a new pod the UID of the slot's Pending pod, and with it the name, if there is one. */
@@ -185,7 +184,6 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         .created_wall_ms = ctx->view->now.wall_ms,
         .workload_key = bytes_of_string(workload->key),
         .rank = options->rank,
-        .replaces_stopped = options->stop_first,
         .ended_attempt = options->ended.attempt,
         .ended_by_failure = options->ended.is_failure,
         .node_deaths = deaths_known(workload, ctx->view->now.boot_ms),
@@ -208,12 +206,13 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         workload_schedule(control, workload, ctx->view->now.boot_ms + NAME_RETRY_MS);
         return false;
     }
-    const bool may_run =
-        is_eligible(self, spec, record, reason) && has_volumes(ctx, spec, ordinal, reason);
+    const uint32_t hold_ms = objection_ms(ctx, workload, spec, ordinal, reason);
+    const bool may_run = hold_ms == 0;
     const bool fits =
         may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);
     if (!fits && options->decline_if_full)
-        decline_slot(ctx, workload, ordinal, reason, DECLINE_HOLD_MS);
+        decline_slot(ctx, workload, ordinal, spec->template_hash, reason,
+                     may_run ? DECLINE_HOLD_MS : hold_ms);
     if (!fits && !(may_run && options->decline_if_full && fails_if_full(workload, spec) &&
                    may_fail(ctx, spec, ordinal)))
         return false;
@@ -222,6 +221,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     assignment.pod_name = bytes_of_string(buf_text(&name));
     struct control_pod *pod = pod_new(control, workload, &assignment);
     pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
+    pod->is_new = true;
     pod->preempts = options->preempts;
     pod->intent_until_boot_ms = ctx->view->now.boot_ms + (options->round ? INTENT_ROUND_MS : 0);
     if (fits)
@@ -235,24 +235,17 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
 }
 
 bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
-                const struct version *version, uint32_t ordinal,
-                const struct assign_options *options)
+                uint32_t ordinal, uint64_t template_hash, const struct assign_options *options)
 {
     struct admission_record record;
-    struct version admitted;
-    bool assigned = admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted) &&
-                    assign(ctx, workload, admitted.spec != NULL ? &admitted : version, &record,
-                           ordinal, options);
-    version_fini(&admitted);
-    return assigned;
-}
-
-bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
-                        uint32_t ordinal, const struct assign_options *options)
-{
-    struct version version;
-    return version_current(ctx->view, workload, &version) &&
-           pod_assign(ctx, workload, &version, ordinal, options);
+    version_auto_t version = {.spec = NULL}, admitted = {.spec = NULL};
+    const bool is_stored = template_hash == workload->template_hash
+                               ? version_current(ctx->view, workload, &version)
+                               : version_newest_of(ctx->view, workload, 0, template_hash, &version);
+    return is_stored &&
+           admission_allows_pod(ctx, workload, &version, ordinal, &record, &admitted) &&
+           assign(ctx, workload, admitted.spec != NULL ? &admitted : &version, &record, ordinal,
+                  options);
 }
 
 void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -267,8 +260,7 @@ void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload 
     WORKLOAD_PODS_FOREACH (pod, workload)
         if (pod->ordinal == ordinal && pod_is_active(pod))
             return;
-    if (version_current(ctx->view, workload, &version) && !version.spec->run.suspended &&
-        place_eligible(version.spec, self->record) == PLACE_ELIGIBLE)
-        (void)pod_assign(ctx, workload, &version, ordinal,
+    if (version_current(ctx->view, workload, &version) && !version.spec->run.suspended)
+        (void)pod_assign(ctx, workload, ordinal, workload->template_hash,
                          &(struct assign_options){.ended = ended});
 }

@@ -352,7 +352,7 @@ void lease_stop_pod(const struct reconcile_context *ctx, struct control_pod *pod
         lease_stops_record(ctx, &assignment, reason);
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
-    pod_stop(ctx, pod, reason, false);
+    pod_stop(ctx, pod, reason);
 }
 
 static enum control_lease_verb next_verb(const struct control_lease *lease, boot_ms_t now_boot_ms)

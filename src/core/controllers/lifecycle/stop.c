@@ -45,25 +45,19 @@ void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod,
         }
         phase_release(ctx, workload, &assignment, once_may_have_run(pod));
     }
-    bool again = pod->replace && !workload->deleted && workload->spec_valid &&
-                 workload_has_slot(workload, pod->ordinal) && !ctx->view->leaving;
+    /* A replacement gets the freed resources before the waiting pods of other workloads do. */
+    if (pod->unwanted_boot_ms != 0)
+        workload_schedule(control, workload, ctx->view->now.boot_ms);
     uint32_t ordinal = pod->ordinal;
     control_assignments_changed(control, pod->uid, ctx->view->now.boot_ms); /* For its mirror. */
     pod_free(control, pod);
-    if (again)
-        (void)pod_assign_current(
-            ctx, workload, ordinal,
-            &(struct assign_options){.decline_if_full = true, .stop_first = true});
-    else
-        pod_keep_rank(ctx, workload, ordinal, attempt, ended);
+    pod_keep_rank(ctx, workload, ordinal, attempt, ended);
 }
 
-void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
-              bool replace)
+void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
 {
     if (pod_is_stopping(pod))
         return;
-    pod->replace = replace;
     const struct wire_assignment *now = pod_assignment(ctx, pod);
     if (pod->state == POD_ASSIGNED || now == NULL) {
         pod_gone(ctx, pod, NULL);
@@ -87,7 +81,7 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
 void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
 {
     pod->disrupted = !pod_is_finished(pod);
-    pod_stop(ctx, pod, reason, false);
+    pod_stop(ctx, pod, reason);
 }
 
 void pod_evict(const struct reconcile_context *ctx, struct control_pod *pod, const char *cause,

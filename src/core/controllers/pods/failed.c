@@ -27,7 +27,7 @@ void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_wo
                      !workload->controller->runs_to_completion) ||
                     workload->controller->has_stable_names;
         if (failed && (over || is_superseded(workload, pod)))
-            pod_stop(ctx, pod, "cleaning up the failed pod", false);
+            pod_stop(ctx, pod, "cleaning up the failed pod");
         else if (failed && !workload->controller->runs_to_completion)
             workload_schedule(ctx->control, workload, until_boot_ms);
     }

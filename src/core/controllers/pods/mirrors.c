@@ -45,7 +45,7 @@ static bool catch_up(const struct reconcile_context *ctx, struct control_pod *po
     assignment.phase = phase;
     pod_publish(ctx, &assignment, NULL, 0);
     if (phase_is_final(phase))
-        pod_stop(ctx, pod, "the pod has already ended and will not run again", false);
+        pod_stop(ctx, pod, "the pod has already ended and will not run again");
     return phase_is_final(phase);
 }
 
@@ -67,7 +67,7 @@ static bool stop_unpermitted(const struct reconcile_context *ctx, struct control
 {
     if (!pod->workload->once.applies || pod->state != POD_ASSIGNED || pod->once.is_permitted)
         return false;
-    pod_stop(ctx, pod, "the pod cannot leave its Job before it has started", false);
+    pod_stop(ctx, pod, "the pod cannot leave its Job before it has started");
     return true;
 }
 
@@ -141,7 +141,7 @@ static void orphan_unstored(const struct reconcile_context *ctx, struct control_
         control_pod_mirror(ctx->control, ctx->view, assignment, &mirror))
         release(ctx, pod, key, bytes_of_buf(&mirror));
     else
-        pod_stop(ctx, pod, "the workload was deleted, and the pod cannot be stored", false);
+        pod_stop(ctx, pod, "the workload was deleted, and the pod cannot be stored");
 }
 
 /* Returns true if an owner other than the workload and its revisions exists and is not being
@@ -246,7 +246,7 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
     else if (store_is_deleted(store, key, pod->uid))
         pod_disrupt(ctx, pod, "the pod was deleted");
     else if (pod->workload->orphans && pod->state == POD_ASSIGNED && pod->workload->leased)
-        pod_stop(ctx, pod, "the workload was deleted", false); /* Another pod may have the name. */
+        pod_stop(ctx, pod, "the workload was deleted"); /* Another pod may have the name. */
     else if (pod->workload->orphans)
         orphan_unstored(ctx, pod, key);
     else if (object == NULL && pod->needs_object)
@@ -303,7 +303,7 @@ static void yield_identity(const struct reconcile_context *ctx, struct control_p
         assignment.separate_uid = (struct bytes){uid, sizeof(uid)};
         pod_publish(ctx, &assignment, NULL, 0);
     }
-    pod_stop(ctx, pod, "another node has started the same pod", false);
+    pod_stop(ctx, pod, "another node has started the same pod");
 }
 
 /* ---- A mirror follows its pod */
@@ -383,7 +383,7 @@ static void follow_phase(const struct reconcile_context *ctx, struct control_wor
     WORKLOAD_PODS_FOREACH (pod, workload) {
         const struct wire_assignment *assignment = pod_assignment(ctx, pod);
         if (workload->has_ended && assignment != NULL && assignment->phase != phase)
-            pod_stop(ctx, pod, "the Pod has already ended and will not run again", false);
+            pod_stop(ctx, pod, "the Pod has already ended and will not run again");
     }
 }
 

@@ -47,18 +47,6 @@ struct pending_pass {
     size_t kept_count, kept_bytes;
 };
 
-/* Returns the version that the vacant slot is to run. */
-static struct slot_history next_version(const struct pending_pass *pass, uint32_t ordinal)
-{
-    const struct control_workload *workload = pass->workload;
-    const struct slot_history history = slot_history(workload, ordinal);
-    if (pass->actions[ordinal].fill == SLOT_FILL_HISTORY &&
-        version_is_stored(pass->ctx->view, workload, history))
-        return history;
-    return (struct slot_history){.generation = workload->generation,
-                                 .template_hash = workload->template_hash};
-}
-
 /* Finds the slot's record, or zeroes `ret_record` if it has none or needs none. */
 static void find_record(const struct pending_pass *pass, uint32_t ordinal, uint64_t template_hash,
                         struct admission_record *ret_record)
@@ -86,21 +74,31 @@ static bool is_needed(const struct pending_pass *pass, const struct model_mirror
     struct admission_record record;
     if (!workload_has_slot(workload, per_node ? 0 : mirror->slot) || !slot_needs_pod(pass, ordinal))
         return false;
-    const bool waits = pass->actions[ordinal].fill == SLOT_FILL_WAIT;
-    const bool is_recent = mirror->template_hash == workload->template_hash ||
-                           mirror->template_hash == slot_history(workload, ordinal).template_hash;
-    find_record(pass, ordinal, mirror->template_hash, &record);
-    if (record.has_pod) /* A gated pod may wait beside the pod that it replaces. */
-        return is_recent && memcmp(record.pod_uid, mirror->pod_uid, 16) == 0;
-    return pass->slots[ordinal].running == 0 && mirror->mutation == record.mutation &&
-           (waits ? is_recent && !per_node
-                  : mirror->template_hash == next_version(pass, ordinal).template_hash);
+    const struct slot_action *action = &pass->actions[ordinal];
+    const uint64_t hash = mirror->template_hash;
+    if ((hash != action->target && hash != action->base) || (per_node && action->waits))
+        return false;
+    find_record(pass, ordinal, hash, &record);
+    if (record.has_pod)
+        return memcmp(record.pod_uid, mirror->pod_uid, 16) == 0;
+    return slot_lacks_pod(&pass->slots[ordinal], hash) && mirror->mutation == record.mutation;
 }
 
-/* Returns true if this node should delete the pod. `kept` is the last pod that stays, or NULL. Both
+/* Returns the slot's first Pending pod of the template that has not started, or NULL. */
+static const struct pending_pod *first_pending(const struct pending_pass *pass, uint64_t slot,
+                                               uint64_t template_hash)
+{
+    for (struct pending_pod *pod = pending_from(pass->ctx->control, pass->workload->uid, slot);
+         pod != NULL && pod->mirror.slot == slot; pod = pending_after(pod))
+        if (pod->mirror.template_hash == template_hash && pod->started_node == 0 &&
+            is_needed(pass, &pod->mirror))
+            return pod;
+    return NULL;
+}
+
+/* Returns true if this node should delete the pod. Both
  * sides of a partition may have created one for the slot. */
-static bool is_surplus(const struct pending_pass *pass, const struct pending_pod *pod,
-                       const struct pending_pod *kept)
+static bool is_surplus(const struct pending_pass *pass, const struct pending_pod *pod)
 {
     const uint64_t self = pass->ctx->control->config.node;
     const struct model_mirror *mirror = &pod->mirror;
@@ -111,9 +109,7 @@ static bool is_surplus(const struct pending_pass *pass, const struct pending_pod
     if ((!decides && pod->started_node != self) ||
         store_assignment_of_pod(pass->ctx->view->store, mirror->pod_uid) != NULL)
         return false;
-    return pod->started_node != 0 || !is_needed(pass, mirror) ||
-           (kept != NULL && kept->mirror.slot == mirror->slot &&
-            kept->mirror.template_hash == mirror->template_hash);
+    return pod != first_pending(pass, mirror->slot, mirror->template_hash);
 }
 
 static void delete_surplus(struct pending_pass *pass)
@@ -121,10 +117,9 @@ static void delete_surplus(struct pending_pass *pass)
     const struct reconcile_context *ctx = pass->ctx;
     const size_t run_bytes = ctx->control->run_bytes;
     struct pending_pod *pod = pending_from(ctx->control, pass->workload->uid, 0);
-    for (struct pending_pod *kept = NULL, *next = NULL; pod != NULL; pod = next) {
+    for (struct pending_pod *next = NULL; pod != NULL; pod = next) {
         next = pending_after(pod);
-        if (!is_surplus(pass, pod, kept)) {
-            kept = pod;
+        if (!is_surplus(pass, pod)) {
             pass->kept_count++;
             pass->kept_bytes += pod->size_bytes;
         } else if (workload_must_pause(ctx, pass->workload, run_bytes) ||
@@ -136,42 +131,34 @@ static void delete_surplus(struct pending_pass *pass)
 
 /* ---- New pods */
 
-static bool lacks_pod(const struct pending_pass *pass, uint32_t ordinal)
+static bool lacks_pod(const struct pending_pass *pass, const struct vacancy *vacancy)
 {
-    const struct reconcile_context *ctx = pass->ctx;
-    const boot_ms_t since_boot_ms = slot_vacant_since(pass->workload, ordinal);
-    if (since_boot_ms == BOOT_MS_NEVER)
-        return false;
-    if (ctx->view->now.boot_ms < since_boot_ms + VACANT_MS) {
-        workload_schedule(ctx->control, pass->workload, since_boot_ms + VACANT_MS);
-        return false;
-    }
-    const uint64_t slot = records_slot(pass->workload, ordinal, ctx->control->config.node);
-    const struct pending_pod *pod = pending_from(ctx->control, pass->workload->uid, slot);
-    return pod == NULL || pod->mirror.slot != slot;
+    const uint64_t self = pass->ctx->control->config.node;
+    return vacancy_is_due(vacancy) &&
+           workload_has_reached(pass->ctx, pass->workload, vacancy->since_boot_ms + VACANT_MS) &&
+           first_pending(pass, records_slot(pass->workload, vacancy->ordinal, self),
+                         vacancy->template_hash) == NULL;
 }
 
 static bool fits_nowhere(const struct pending_pass *pass, struct candidates *candidates,
-                         uint32_t ordinal)
+                         const struct vacancy *vacancy)
 {
+    candidates =
+        candidates_of_template(pass->ctx, pass->workload, candidates, vacancy->template_hash);
+    if (candidates == NULL)
+        return false;
     preferences_auto_t preferences =
-        slot_unsorted_list(pass->ctx, pass->workload, candidates, ordinal);
-    bool fits = false;
-    for (size_t i = 0; i < preferences.count && !fits; i++)
-        fits = !pass->workload->controller->per_node ||
-               preferences.nodes[i].node == pass->ctx->control->config.node;
-    return !fits;
+        slot_unsorted_list(pass->ctx, pass->workload, candidates, vacancy->ordinal);
+    return preferences.count == 0;
 }
 
-static void create_for_slot(struct pending_pass *pass, uint32_t ordinal)
+static void create_for_slot(struct pending_pass *pass, uint32_t ordinal, uint64_t template_hash)
 {
     const struct reconcile_context *ctx = pass->ctx;
-    const struct slot_history next = next_version(pass, ordinal);
     struct admission_record record;
     version_auto_t version = {.spec = NULL};
-    find_record(pass, ordinal, next.template_hash, &record);
-    if (record.has_pod || !version_newest_of(ctx->view, pass->workload, next.generation,
-                                             next.template_hash, &version))
+    find_record(pass, ordinal, template_hash, &record);
+    if (record.has_pod || !version_newest_of(ctx->view, pass->workload, 0, template_hash, &version))
         return;
     record.workload = record.mutation != 0 ? record.workload : version.body;
     pod_generate_uid(ctx->control, record.pod_uid);
@@ -195,7 +182,7 @@ void pending_reconcile(const struct reconcile_context *ctx, struct control_workl
     const bool has_pods = pending_from(ctx->control, workload->uid, 0) != NULL;
     workload->settled = workload->settled && !has_pods; /* The coordinator may change. */
     if (workload->controller->standalone || !ctx->view->may_heal || workload->scaling.waits ||
-        (!has_pods && workload->vacant_since_boot_ms == NULL))
+        (!has_pods && workload->vacancies_count == 0))
         return;
     struct pending_pass pass = {ctx, workload, slots, actions,
                                 .is_coordinator = coordinates(ctx, workload->uid)};
@@ -203,13 +190,15 @@ void pending_reconcile(const struct reconcile_context *ctx, struct control_workl
     if (!pass.is_coordinator && !workload->controller->per_node)
         return;
     const size_t run_bytes = ctx->control->run_bytes;
-    for (uint32_t i = 0; i < workload->slots_count && has_room(&pass); i++) {
-        if (!lacks_pod(&pass, i))
+    for (uint32_t i = 0; i < workload->vacancies_count && has_room(&pass); i++) {
+        const struct vacancy *vacancy = &workload->vacancies[i];
+        if (!lacks_pod(&pass, vacancy))
             continue;
         /* While one slot fits, placement is in progress, and the workload is reconciled again. */
-        if (workload_must_pause(ctx, workload, run_bytes) || !fits_nowhere(&pass, candidates, i))
+        if (workload_must_pause(ctx, workload, run_bytes) ||
+            !fits_nowhere(&pass, candidates, vacancy))
             break;
-        create_for_slot(&pass, i);
+        create_for_slot(&pass, vacancy->ordinal, vacancy->template_hash);
     }
 }
 

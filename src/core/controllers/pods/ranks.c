@@ -19,7 +19,7 @@ static void leave_attempt(const struct reconcile_context *ctx, struct control_po
     assignment.attempt = pod->state == POD_ASSIGNED ? 0 : ended.attempt;
     (void)pod_publish(ctx, &assignment, NULL, 0);
     if (pod->state != POD_ASSIGNED)
-        pod_stop(ctx, pod, "the gang has lost a rank, so all of its ranks stop", false);
+        pod_stop(ctx, pod, "the gang has lost a rank, so all of its ranks stop");
 }
 
 /* Passes the resources of the ranks that succeeded in an attempt up to `last_over` to the next one.

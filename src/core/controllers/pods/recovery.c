@@ -118,7 +118,7 @@ static void stop_again(const struct reconcile_context *ctx, struct control_pod *
     if (bytes_equal_string(last->reason, REASON_DISRUPTED))
         pod_disrupt(ctx, pod, buf_text(&reason));
     else
-        pod_stop(ctx, pod, buf_text(&reason), false);
+        pod_stop(ctx, pod, buf_text(&reason));
 }
 
 void control_pod_killed(struct control *control, const struct control_view *view,
@@ -166,29 +166,6 @@ void control_adopt(struct control *control, const struct control_view *view,
                       (struct rank_end){.attempt = 0});
 }
 
-/* Returns true if the slot has already run a newer version than `assignment`. */
-static bool is_superseded(const struct control_workload *workload,
-                          const struct wire_assignment *assignment)
-{
-    uint32_t ordinal = assignment->slot.ordinal;
-    return ordinal < workload->slots_allocated_count &&
-           assignment->object_generation < slot_history(workload, ordinal).generation;
-}
-
-/* Stops the slot's pods that are older than `newer` and were resumed first. */
-static void stop_superseded(const struct reconcile_context *ctx,
-                            const struct control_workload *workload,
-                            const struct wire_assignment *newer)
-{
-    WORKLOAD_PODS_FOREACH (pod, workload) {
-        const struct wire_assignment *assignment = pod_assignment(ctx, pod);
-        if (assignment != NULL && assignment->slot.ordinal == newer->slot.ordinal &&
-            assignment->state == WIRE_ASSIGNMENT_STATE_INTENT &&
-            assignment->object_generation < newer->object_generation)
-            pod_stop(ctx, pod, "superseded by a newer pod", false);
-    }
-}
-
 void control_resume(struct control *control, const struct control_view *view,
                     const struct wire_assignment *assignment, uint64_t wait_ms,
                     const struct control_output *output)
@@ -202,16 +179,15 @@ void control_resume(struct control *control, const struct control_view *view,
         phase_advance(&resumed, &resumed);
         assignment = &resumed;
     }
+    history_note(workload, assignment);
     bool gives_up =
-        !is_finished(assignment) &&
-        (deaths_note_own(&ctx, workload, assignment) || is_superseded(workload, assignment) ||
-         assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
+        !is_finished(assignment) && (deaths_note_own(&ctx, workload, assignment) ||
+                                     assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     struct control_pod *pod = gives_up ? NULL : reserve_recovered(&ctx, assignment, false);
     /* Release the slot to other nodes, because the pod was stopping, no longer fits or is suspected
      * of crashing this node. */
     if (pod == NULL) {
         history_persist(&ctx, workload, assignment);
-        stop_superseded(&ctx, workload, assignment);
         phase_release(&ctx, workload, &resumed, may_have_run);
         return;
     }
@@ -225,6 +201,7 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.node_deaths = deaths_known(workload, view->now.boot_ms);
         resumed.reason = bytes_of_string("Restarting");
         resumed.message = bytes_of_string("the node restarted");
+        pod->is_new = !may_have_run && assignment->phase == WIRE_POD_PHASE_PENDING;
         pod->intent_until_boot_ms = view->now.boot_ms + wait_ms;
     }
     pod_publish(&ctx, &resumed, NULL, 0);

@@ -312,7 +312,7 @@ static void stop_others(const struct reconcile_context *ctx,
     WORKLOAD_PODS_FOREACH (pod, workload) {
         if (pod->ordinal == ordinal && !pod_is_finished(pod) &&
             (kept_uid == NULL || memcmp(kept_uid, pod->uid, sizeof(pod->uid)) != 0))
-            pod_stop(ctx, pod, "the Pod has already run or failed and will not run again", false);
+            pod_stop(ctx, pod, "the Pod has already run or failed and will not run again");
     }
 }
 
@@ -475,12 +475,10 @@ void once_restrict_actions(const struct reconcile_context *ctx,
         if (!workload->once.slots[i].is_closed)
             continue;
         const struct control_pod *pod = own->present ? pod_find(ctx->control, own->pod_uid) : NULL;
-        actions[i].fill = SLOT_FILL_WAIT;
-        actions[i].start_first = false;
+        actions[i].waits = true;
         /* Editing the Pod replaces it only if it has never started, for example because of a wrong
          * image. */
-        actions[i].stop_first =
-            actions[i].stop_first && pod != NULL && (own->moves || !once_may_have_run(pod));
+        actions[i].keeps_pods = pod == NULL || once_may_have_run(pod);
     }
 }
 

@@ -37,7 +37,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     if (!version_of(ctx->view, workload, now, &version) ||
         !admission_allows_start(ctx->view->store, workload, now, version.body)) {
         version_fini(&version);
-        pod_stop(ctx, pod, "the pod's template is no longer in the history", true);
+        pod_stop(ctx, pod, "the pod's template is no longer in the history");
         return;
     }
     if (!volumes_ready(ctx, workload, pod, version.spec)) {
@@ -63,6 +63,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     apply_images(ctx->view->store, &assignment, &version, &edited);
     version.body = resize_apply(&assignment, version.body, &resized);
     pod_set_state(pod, POD_STARTED);
+    pod->is_new = false;
     pod->needs_object = assignment.mutation != 0 &&
                         model_deletion_of(model_admitted_template(version.body)).has_finalizers;
     admission_note_start(workload, &assignment);

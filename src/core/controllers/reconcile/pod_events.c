@@ -64,7 +64,7 @@ void control_pod_status(struct control *control, const struct control_view *view
     pod_apply_status(&ctx, pod, &assignment, status);
     const bool fails = assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod_is_finished(pod);
     if (fails && slot_is_released(pod->workload, assignment.state) && was_evicted(pod, status))
-        decline_with_message(&ctx, pod->workload, pod->ordinal, status->message, FAILED_HOLD_MS);
+        decline_pod(&ctx, pod, status->message, FAILED_HOLD_MS);
     if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment.state == WIRE_ASSIGNMENT_STATE_FAILED)
         pod_finish(&ctx, pod, &assignment);

@@ -1,7 +1,7 @@
 /* Moves pods that violate inter-pod rules, after a partition or because two nodes accepted
  * conflicting pods at the same time. Each node checks only its own pods, and the younger of two
  * conflicting pods leaves. A serving pod gets `moves` set in its assignment and then counts as
- * outdated, so another node takes its slot before it stops (reconcile/replace_pods.c). If no node
+ * outdated, so another node takes its slot before it stops (scheduling/placement.c). If no node
  * can, a pod that violates anti-affinity stops anyway, and any other pod stays.
  *
  * Later changes, such as to node labels, move nothing ("IgnoredDuringExecution"). An assignment
@@ -171,22 +171,12 @@ static enum violation check_pod(const struct reconcile_context *ctx,
 /* ---- Moving pods */
 
 /* Cancels a pod's move. Also updates `own`, so that the rest of this reconciliation does not offer
- * the slot to other nodes (reconcile/replace_pods.c). */
+ * the slot to other nodes (scheduling/placement.c). */
 static void keep_pod(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct control_pod *pod, struct pod_info *own)
 {
     pod_mark_moves(ctx, pod, false, 0);
     own->moves = pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid);
-}
-
-/* Returns true if a replacement may start before the old pod stops. */
-static bool allows_surge(const struct control_workload *workload)
-{
-    uint32_t surge, unavailable;
-    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
-                           &unavailable);
-    return surge > 0 && !workload->spec->paused && !workload->controller->has_stable_names &&
-           !workload->controller->runs_to_completion && !workload->controller->per_node;
 }
 
 /* Returns 0 if another node can take the slot now, otherwise the time to check again. */
@@ -210,7 +200,7 @@ static void resolve_violation(const struct reconcile_context *ctx,
     static const char reason[] = "podAntiAffinity: conflicts with an older pod";
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     bool must = violation == VIOLATION_ANTI_AFFINITY;
-    bool start_first = own->available && allows_surge(workload);
+    bool start_first = own->available && workload_may_overlap(workload);
     bool runs_to_end =
         workload->controller->runs_to_completion && own->state != WIRE_ASSIGNMENT_STATE_INTENT;
     if (pod->moves_after_boot_ms == 0)
@@ -226,7 +216,7 @@ static void resolve_violation(const struct reconcile_context *ctx,
     if (start_first && others_reject_until(ctx, workload, candidates, pod->ordinal) == 0) {
         pod_mark_moves(ctx, pod, true, 0);
     } else if (must) {
-        pod_stop(ctx, pod, reason, false);
+        pod_stop(ctx, pod, reason);
     } else {
         keep_pod(ctx, workload, pod, own);
         pod->moves_after_boot_ms = now_boot_ms + RETRY_MS;

@@ -1,6 +1,6 @@
-/* Initial placement. The node that received the workload offers each new slot to the least loaded
- * of the top four candidates, skipping those with more replicas than the first. Outstanding offers
- * count as load. After a decline or timeout, it continues down the preference list. */
+/* The proposer of a vacancy offers it to the least loaded of the top four candidates, skipping
+ * those with more replicas than the first. Outstanding offers count as load. After a decline or
+ * timeout, it continues down the preference list. */
 #include <string.h>
 
 #include "base/bytes.h"
@@ -32,6 +32,23 @@ struct avoided {
     uint64_t node; /* 0 if none. */
     bool always;
 };
+
+/* A replacement stays on this node, which has the image and the data, unless the pod prefers
+ * another one or does not fit. */
+static bool stays_here(const struct reconcile_context *ctx, const struct control_workload *workload,
+                       struct candidates *candidates, uint32_t ordinal)
+{
+    char reason[PLACE_REASON_BYTES];
+    preferences_auto_t list = slot_unsorted_list(ctx, workload, candidates, ordinal);
+    const size_t count = list.preferred_count > 0 ? list.preferred_count : list.count;
+    const struct place_candidate *here = NULL, *best = list.nodes;
+    for (size_t i = 0; i < count; i++) {
+        here = list.nodes[i].node == ctx->control->config.node ? &list.nodes[i] : here;
+        best = list.nodes[i].points > best->points ? &list.nodes[i] : best;
+    }
+    return here != NULL && candidate_is_as_liked(candidates, here, best) &&
+           place_allocator_fits(&ctx->control->allocator, workload->spec, reason);
+}
 
 /* Chooses the node for an offer. Nodes that last reported being full come last but are still tried,
  * because the report may be stale. A bin-packing workload takes the first node with capacity. */
@@ -95,23 +112,23 @@ static void plan_pod(const struct reconcile_context *ctx, struct plan *plan, uin
 
 /* Counts each outstanding offer as load on its node until it is answered or expires. */
 static void count_outstanding(const struct reconcile_context *ctx,
-                              const struct control_workload *workload,
-                              const struct slot_assignments *assignments, struct plan *plan)
+                              const struct control_workload *workload, struct plan *plan)
 {
     candidates_find(ctx, workload, workload->spec, plan->candidates);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct control_offer offer = offer_of(workload, i);
         size_t index =
             offer.offered_boot_ms == BOOT_MS_NEVER ? SIZE_MAX : index_of(ctx->view, offer.node);
-        if (assignments[i].count == 0 && index != SIZE_MAX &&
+        if (index != SIZE_MAX &&
             ctx->view->now.boot_ms <
                 offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS))
             plan_pod(ctx, plan, offer.node);
     }
 }
 
-bool offer_is_outstanding(const struct reconcile_context *ctx, struct control_workload *workload,
-                          uint32_t ordinal)
+/* Also schedules the workload for the offer's expiry. */
+static bool offer_is_outstanding(const struct reconcile_context *ctx,
+                                 struct control_workload *workload, uint32_t ordinal)
 {
     const struct control_offer offer = offer_of(workload, ordinal);
     if (offer.offered_boot_ms == BOOT_MS_NEVER)
@@ -155,75 +172,76 @@ static void send_to(const struct reconcile_context *ctx, struct control_workload
     }
 }
 
-void offers_send(const struct reconcile_context *ctx, struct control_workload *workload,
-                 struct candidates *candidates, const struct slot_assignments *assignments,
-                 const struct slot_action *actions)
+static void forget_filled(struct control_workload *workload)
 {
-    struct plan plan = {
-        .candidates = candidates,
-        .tentative = MEM_NEW_ARRAY(uint64_t, ctx->view->members_count),
-        .chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count),
-    };
-    uint64_t self = ctx->control->config.node;
-    bool counted = false; /* Count outstanding offers lazily, because usually no slot needs one. */
+    bool has_offers = false;
+    for (uint32_t i = 0; i < workload->slots_count && workload->offers != NULL; i++) {
+        if (vacancy_find(workload, i, workload->template_hash) == NULL)
+            workload->offers[i] = (struct control_offer){.offered_boot_ms = BOOT_MS_NEVER};
+        has_offers |= workload->offers[i].offered_boot_ms != BOOT_MS_NEVER;
+    }
+    if (!has_offers)
+        offers_forget(workload);
+}
+
+static void plan_offer(const struct reconcile_context *ctx, struct control_workload *workload,
+                       const struct vacancy *vacancy, struct plan *plan)
+{
+    const uint64_t self = ctx->control->config.node;
+    const uint32_t ordinal = vacancy->ordinal;
+    if (plan->chosen == NULL) {
+        plan->tentative = MEM_NEW_ARRAY(uint64_t, ctx->view->members_count);
+        plan->chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count);
+        count_outstanding(ctx, workload, plan);
+    }
+    /* Skip a node that has ignored two offers. A single offer may just have been lost. */
+    const struct control_offer offer = offer_of(workload, ordinal);
+    const struct avoided avoided = vacancy->is_optional ? (struct avoided){self, true}
+                                                        : (struct avoided){offer.node, offer.again};
+    const bool stays = vacancy->previous_node == self && !vacancy->is_optional &&
+                       stays_here(ctx, workload, plan->candidates, ordinal);
+    bool fits = false;
+    const uint64_t node = stays ? self : choose(ctx, workload, ordinal, plan, avoided, &fits);
+    if (node == 0 || (node == self && vacancy->is_optional)) {
+        workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + DECLINE_HOLD_MS);
+        return;
+    }
+    if (!stays) /* Otherwise the node has as many replicas as before. */
+        plan_pod(ctx, plan, node);
+    plan->chosen[ordinal] = node;
+}
+
+void offers_send(const struct reconcile_context *ctx, struct control_workload *workload,
+                 struct candidates *candidates)
+{
+    struct plan plan = {.candidates = candidates};
+    const uint64_t self = ctx->control->config.node;
     size_t run_bytes = ctx->control->run_bytes;
-    uint32_t first = workload->next_offered;
+    const uint32_t first = workload->next_offered;
     workload->next_offered = 0;
-    for (uint32_t n = 0; n < workload->slots_count; n++) {
-        uint32_t i = (first + n) % workload->slots_count;
-        if (assignments[i].count > 0 || actions[i].fill == SLOT_FILL_WAIT ||
-            workload->slots[i].was_assigned || offer_is_outstanding(ctx, workload, i))
+    forget_filled(workload);
+    (void)workload_has_reached(ctx, workload, workload->submitted_until_boot_ms);
+    for (uint32_t n = 0; n < workload->vacancies_count; n++) {
+        const uint32_t i = (first + n) % workload->vacancies_count;
+        const struct vacancy *vacancy = &workload->vacancies[i];
+        if (!vacancy->is_proposed_here || offer_is_outstanding(ctx, workload, vacancy->ordinal))
             continue;
         if (workload_must_pause(ctx, workload, run_bytes)) {
             workload->next_offered = (uint16_t)i;
             break;
         }
-        if (!counted)
-            count_outstanding(ctx, workload, assignments, &plan);
-        counted = true;
-        /* Skip a node that has ignored two offers. A single offer may just have been lost. */
-        const struct control_offer offer = offer_of(workload, i);
-        bool fits = false;
-        uint64_t node = choose(ctx, workload, i, &plan,
-                               (struct avoided){.node = offer.node, .always = offer.again}, &fits);
-        if (node == 0)
-            continue;
-        plan_pod(ctx, &plan, node);
-        plan.chosen[i] = node;
+        plan_offer(ctx, workload, vacancy, &plan);
     }
+    if (plan.chosen == NULL)
+        return;
     for (size_t i = 0; i < ctx->view->members_count; i++)
         if (plan.tentative[i] > 0 && ctx->view->members[i].node != self)
             send_to(ctx, workload, &plan, ctx->view->members[i].node);
     run_bytes = ctx->control->run_bytes;
     for (uint32_t i = 0; i < workload->slots_count; i++)
         if (plan.chosen[i] == self && !workload_must_pause(ctx, workload, run_bytes))
-            (void)pod_assign_current(ctx, workload, i,
-                                     &(struct assign_options){.decline_if_full = true});
-    workload_schedule(ctx->control, workload, workload->submitted_until_boot_ms);
-    mem_free(plan.tentative);
-    mem_free(plan.chosen);
-}
-
-void offer_elsewhere(const struct reconcile_context *ctx, struct control_workload *workload,
-                     struct candidates *candidates, uint32_t ordinal)
-{
-    uint64_t self = ctx->control->config.node;
-    if (offer_is_outstanding(ctx, workload, ordinal))
-        return;
-    struct plan plan = {
-        .candidates = candidates,
-        .tentative = MEM_NEW_ARRAY(uint64_t, ctx->view->members_count),
-        .chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count),
-    };
-    bool fits = false;
-    uint64_t node = choose(ctx, workload, ordinal, &plan,
-                           (struct avoided){.node = self, .always = true}, &fits);
-    if (node != 0 && node != self) {
-        plan.chosen[ordinal] = node;
-        send_to(ctx, workload, &plan, node);
-    } else {
-        workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + DECLINE_HOLD_MS);
-    }
+            (void)pod_assign(ctx, workload, i, workload->template_hash,
+                             &(struct assign_options){.decline_if_full = true});
     mem_free(plan.tentative);
     mem_free(plan.chosen);
 }

@@ -212,8 +212,8 @@ void preempt_for(const struct reconcile_context *ctx, struct control_workload *w
         place_allocator_fits(&control->allocator, workload->spec, reason) ||
         !string_has_prefix(reason, PLACE_SHORTAGE_PREFIX))
         return;
-    if (pod_assign_current(ctx, workload, ordinal,
-                           &(struct assign_options){.round = true, .preempts = true}))
+    if (pod_assign(ctx, workload, ordinal, candidates->spec->template_hash,
+                   &(struct assign_options){.round = true, .preempts = true}))
         candidates_add_replica(candidates, control->config.node);
 }
 
@@ -258,6 +258,6 @@ bool preempt_victims(const struct reconcile_context *ctx, struct control_workloa
     if (now_boot_ms < pod->preempts_until_boot_ms)
         workload_schedule(ctx->control, workload, now_boot_ms + POLL_MS);
     else
-        pod_stop(ctx, pod, "the preempted pods did not terminate in time", false);
+        pod_stop(ctx, pod, "the preempted pods did not terminate in time");
     return false;
 }

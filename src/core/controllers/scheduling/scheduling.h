@@ -10,14 +10,26 @@
 void pods_check_affinity(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct workload_view *view, struct candidates *candidates);
 
+/* ---- demand.c */
+/* Rebuilds `workload->vacancies`. O(slots + pods). */
+void demand_update(const struct reconcile_context *ctx, struct control_workload *workload,
+                   const struct slot_assignments *slots, const struct slot_action *actions);
+/* Returns true if a pod's replacement may start on another node before the pod is gone. */
+bool workload_may_overlap(const struct control_workload *workload);
+/* Returns true if a request is waiting for the slot's pod, and the decision that created the slot
+ * names this node. No other node then competes for it. */
+bool workload_wakes_here(const struct control *control, const struct control_workload *workload,
+                         uint32_t ordinal);
+
+/* ---- placement.c */
+/* Does this node's part in filling the workload's vacancies. */
+void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct candidates *candidates, const struct slot_assignments *slots);
+
 /* ---- offers.c */
+/* Offers each vacancy that has `is_proposed_here` to one node at a time, which may be this one. */
 void offers_send(const struct reconcile_context *ctx, struct control_workload *workload,
-                 struct candidates *candidates, const struct slot_assignments *assignments,
-                 const struct slot_action *actions);
-/* Offers the slot to other nodes, one at a time, because its new pod does not fit next to the old
- * one. If all nodes decline, retries when the declines expire. */
-void offer_elsewhere(const struct reconcile_context *ctx, struct control_workload *workload,
-                     struct candidates *candidates, uint32_t ordinal);
+                 struct candidates *candidates);
 /* Offers a slot to one node for rebalancing. The node accepts only if it stays below the mean
  * load, or if the move improves the spread. */
 void offer_to(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -25,9 +37,6 @@ void offer_to(const struct reconcile_context *ctx, struct control_workload *work
 /* Predicts the node that each `vacant` slot would be offered to; 0 if no node has capacity. */
 void offers_predict(const struct reconcile_context *ctx, struct control_workload *workload,
                     struct candidates *candidates, const bool *vacant, uint64_t *ret_nodes);
-/* Returns true if the slot has an outstanding offer, and schedules the workload for its expiry. */
-bool offer_is_outstanding(const struct reconcile_context *ctx, struct control_workload *workload,
-                          uint32_t ordinal);
 
 /* ---- preemption.c */
 /* Makes all workloads reload their priority. O(workloads). */
@@ -60,11 +69,6 @@ bool balance_accepts(const struct reconcile_context *ctx, const struct control_w
  * replacement did not become Ready. `is_followed` means that a replacement exists. */
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct control_pod *pod, bool is_followed);
-
-/* ---- proportional.c */
-/* Gives some of the slots that were added since the last reconciliation the old template of a
- * rollout. The workload's spec must be decoded. O(slots). */
-void proportional_divide(const struct reconcile_context *ctx, struct control_workload *workload);
 
 /* ---- respread.c */
 /* Offers one of the workload's local pods to a node with fewer replicas, when that is due. Call it

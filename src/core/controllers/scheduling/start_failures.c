@@ -14,7 +14,7 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
                     const struct wire_assignment *status, bool rejected)
 {
     if (rejected && status->state == WIRE_ASSIGNMENT_STATE_RELEASED) {
-        decline_with_message(ctx, pod->workload, pod->ordinal, status->message, REJECTED_HOLD_MS);
+        decline_pod(ctx, pod, status->message, REJECTED_HOLD_MS);
     } else if (rejected && pod->rejected_boot_ms == 0) {
         pod->rejected_boot_ms = ctx->view->now.boot_ms;
         workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms + MOVE_MS);
@@ -31,14 +31,12 @@ static uint64_t pause_ms(uint32_t rejections_count)
     return ms < MOVE_MS_MAX ? ms : MOVE_MS_MAX;
 }
 
-static void move(const struct reconcile_context *ctx, struct control_workload *workload,
-                 struct control_pod *pod)
+static void move(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
-    decline_with_message(ctx, workload, pod->ordinal,
-                         assignment != NULL ? assignment->message : (struct bytes){.data = NULL},
-                         REJECTED_HOLD_MS);
-    pod_stop(ctx, pod, "the pod cannot start here; trying another node", false);
+    decline_pod(ctx, pod, assignment != NULL ? assignment->message : (struct bytes){.data = NULL},
+                REJECTED_HOLD_MS);
+    pod_stop(ctx, pod, "the pod cannot start here; trying another node");
 }
 
 void rejection_move(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -48,10 +46,13 @@ void rejection_move(const struct reconcile_context *ctx, struct control_workload
         slot->own.present && slot->count == 1 ? pod_find(ctx->control, slot->own.pod_uid) : NULL;
     if (pod == NULL || pod->rejected_boot_ms == 0 || !ctx->view->may_heal || ctx->view->leaving)
         return;
+    candidates = candidates_of_template(ctx, workload, candidates, slot->own.template_hash);
+    if (candidates == NULL)
+        return;
     preferences_auto_t preferences = slot_preference_list(ctx, workload, candidates, pod->ordinal);
     boot_ms_t at_boot_ms = pod->rejected_boot_ms + pause_ms(preferences.rejections_count);
     /* Nodes on which a sibling holds the host port would decline, leaving the slot vacant. */
-    const bool needs_own_node = workload->spec->host_ports_count > 0;
+    const bool needs_own_node = candidates->spec->host_ports_count > 0;
     size_t others_count = 0;
     for (size_t i = 0; i < preferences.count; i++)
         others_count += preferences.nodes[i].node != ctx->control->config.node &&
@@ -61,5 +62,5 @@ void rejection_move(const struct reconcile_context *ctx, struct control_workload
     else if (ctx->view->now.boot_ms < at_boot_ms)
         workload_schedule(ctx->control, workload, at_boot_ms);
     else
-        move(ctx, workload, pod);
+        move(ctx, pod);
 }

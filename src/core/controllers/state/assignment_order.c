@@ -7,7 +7,6 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
     struct pod_info pod_info = {
         .present = true,
         .ready = assignment->ready,
-        .stop_first = assignment->replaces_stopped,
         .moves = assignment->wants_move,
         .awaited = assignment->awaited,
         .has_record = assignment->admission != 0,

@@ -36,6 +36,16 @@ struct pending_pod *pending_after(struct pending_pod *pod)
     return if_of_workload(RB_NEXT(pending_pods, NULL, pod), pod->mirror.workload_uid);
 }
 
+const struct pending_pod *pending_in_slot(const struct control *control, const struct store *store,
+                                          const struct control_workload *workload, uint64_t slot)
+{
+    for (struct pending_pod *pod = pending_from(control, workload->uid, slot);
+         pod != NULL && pod->mirror.slot == slot; pod = pending_after(pod))
+        if (pod->started_node == 0 && store_assignment_of_pod(store, pod->mirror.pod_uid) == NULL)
+            return pod;
+    return NULL;
+}
+
 static struct pending_pod *pending_find(const struct control *control, const uint8_t uid[static 16])
 {
     const struct control_workload *mirror =

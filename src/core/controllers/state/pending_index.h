@@ -33,6 +33,9 @@ void pending_forget(struct control *control, struct control_workload *mirror);
 /* Returns the first pod of the workload whose slot is not below `slot`, or NULL. */
 struct pending_pod *pending_from(const struct control *control,
                                  const uint8_t workload_uid[static 16], uint64_t slot);
+/* Returns a pod of the slot that no node has taken, or NULL. */
+const struct pending_pod *pending_in_slot(const struct control *control, const struct store *store,
+                                          const struct control_workload *workload, uint64_t slot);
 /* Returns the next pod of the same workload, or NULL. */
 struct pending_pod *pending_after(struct pending_pod *pod);
 

@@ -1,9 +1,7 @@
-/* Remembers which version each slot last ran. Nearly all slots share a version, so it is stored
- * once and slots refer to it by number. This saves 1.5 MiB of the 25 MiB budget at 100,000 slots
- * (proto/state.md 8). Unreferenced versions are dropped when the list is full. The version that a
- * slot ran on this node stays on disk as long as the workload exists. Otherwise, after a power
- * loss, the node could fill the slot with an older version from a dead peer's assignment
- * (docs/adr/0027). */
+/* Stores the base of each slot. Nearly all slots share one, so it is stored once and slots refer to
+ * it by number. This saves 1.5 MiB of the 25 MiB budget at 100,000 slots (proto/state.md 8).
+ * Unreferenced entries are dropped when the list is full. The base of a slot that ran on this node
+ * stays on disk, so that a stuck rollout survives a shutdown of all nodes (docs/adr/0027). */
 #include <string.h>
 
 #include "base/assert.h"
@@ -22,7 +20,6 @@ void workload_allocate_slots(struct control_workload *workload, uint32_t count)
     for (uint32_t i = allocated_before; i < count; i++)
         workload->slots[i] = (struct control_slot){.history = 0};
     workload->slots_allocated_count = count;
-    vacancies_resize(workload, allocated_before);
 }
 
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal)
@@ -56,7 +53,8 @@ static void compact(struct control_workload *workload)
 static bool is_same_history(struct slot_history a, struct slot_history b)
 {
     return a.generation == b.generation && a.template_hash == b.template_hash &&
-           a.has_record == b.has_record;
+           a.next_hash == b.next_hash && a.has_record == b.has_record &&
+           a.has_served == b.has_served;
 }
 
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
@@ -77,32 +75,45 @@ void slot_set_history(struct control_workload *workload, uint32_t ordinal,
     workload->slots[ordinal].history = (uint16_t)number;
 }
 
+bool slot_uses_template(const struct control_workload *workload, uint32_t ordinal,
+                        uint64_t template_hash)
+{
+    const struct slot_history base = slot_history(workload, ordinal);
+    return template_hash == workload->template_hash || template_hash == base.template_hash ||
+           template_hash == base.next_hash;
+}
+
 void history_note(struct control_workload *workload, const struct wire_assignment *assignment)
 {
     const uint32_t ordinal = assignment->slot.ordinal;
-    ASSERT(ordinal < SLOTS_MAX);
+    if (ordinal >= SLOTS_MAX)
+        return;
     workload_allocate_slots(workload, ordinal + 1);
-    if (assignment->object_generation > slot_history(workload, ordinal).generation)
+    const struct slot_history base = slot_history(workload, ordinal);
+    if (base.template_hash == 0 ||
+        (assignment->ready &&
+         (!base.has_served || assignment->object_generation > base.generation)))
         slot_set_history(workload, ordinal,
                          (struct slot_history){.generation = assignment->object_generation,
                                                .template_hash = assignment->template_hash,
-                                               .has_record = assignment->admission != 0});
+                                               .has_record = assignment->admission != 0,
+                                               .has_served = assignment->ready});
 }
 
 void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
                      const struct wire_assignment *assignment)
 {
     uint32_t ordinal = assignment->slot.ordinal;
-    if (workload->deleted || ordinal >= SLOTS_MAX)
+    if (workload->deleted || ordinal >= workload->slots_allocated_count ||
+        slot_history(workload, ordinal).template_hash == 0)
         return;
-    /* Reconciliation skips slots that were scaled away, and their pods exit in any order. */
-    history_note(workload, assignment);
     const struct slot_history known = slot_history(workload, ordinal);
     struct wire_assignment history = {
         .slot = assignment->slot,
         .object_generation = known.generation,
         .template_hash = known.template_hash,
         .admission = known.has_record ? 1 : 0, /* The record's ID is not kept. */
+        .ready = known.has_served,
         .node = assignment->node,
         .node_generation = assignment->node_generation,
         .seq = assignment->seq,

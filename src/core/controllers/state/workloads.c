@@ -219,7 +219,7 @@ void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms)
 {
     struct control_workload *workload = NULL;
     RB_FOREACH (workload, control_workloads, &control->workloads)
-        if (vacancies_trim(workload) || workload->awaits_capacity ||
+        if (workload->vacancies_count > 0 || workload->awaits_capacity ||
             (!workload->settled && workload_has_pods(workload)))
             workload_schedule(control, workload, boot_ms);
 }
@@ -278,18 +278,16 @@ void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
     workloads_schedule_unsettled(control, now_boot_ms + ms);
 }
 
-void offers_forget(struct control_workload *workload, const struct slot_assignments *assignments)
+bool workload_has_reached(const struct reconcile_context *ctx, struct control_workload *workload,
+                          boot_ms_t boot_ms)
 {
-    bool out = false;
-    if (workload->offers == NULL)
-        return;
-    for (uint32_t i = 0; i < workload->slots_count && assignments != NULL; i++) {
-        if (assignments[i].current)
-            workload->offers[i].offered_boot_ms = BOOT_MS_NEVER;
-        out = out || workload->offers[i].offered_boot_ms != BOOT_MS_NEVER;
-    }
-    if (out)
-        return;
+    if (ctx->view->now.boot_ms < boot_ms)
+        workload_schedule(ctx->control, workload, boot_ms);
+    return ctx->view->now.boot_ms >= boot_ms;
+}
+
+void offers_forget(struct control_workload *workload)
+{
     mem_free(workload->offers);
     workload->offers = NULL;
 }

@@ -66,7 +66,8 @@ bool why_not(const struct control_view *view, const struct control_workload *wor
         !volumes_allow(&place, member->record, ret_reason) ||
         affinity_explain(affinity, (size_t)(member - view->members), ret_reason))
         return true;
-    struct bytes reason = why_declined(view, workload, slot, member->node);
+    const struct wire_slot key = vacancy_decline_key(workload, slot->ordinal, spec->template_hash);
+    struct bytes reason = why_declined(view, workload, &key, member->node);
     (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reason.size_bytes,
                    (const char *)reason.data);
     return reason.size_bytes > 0;
@@ -126,7 +127,7 @@ static void describe_assignment(const struct control_view *view, const struct po
 
 static void describe_vacancy(const struct control *control, const struct control_view *view,
                              const struct control_workload *workload, const struct wire_slot *slot,
-                             struct buf *why)
+                             uint64_t template_hash, struct buf *why)
 {
     uint64_t node = workload_predecessor_holder(control, view, workload);
     if (workload->hold != MODEL_HOLD_NONE) {
@@ -140,10 +141,11 @@ static void describe_vacancy(const struct control *control, const struct control
         why_name_node(view, node, why);
         return;
     }
-    if (admission_why(control, view, workload, slot->ordinal, 0, why))
+    const bool is_current = template_hash == workload->template_hash;
+    if (is_current && admission_why(control, view, workload, slot->ordinal, 0, why))
         return;
     boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, view->now.boot_ms);
-    if (pause_end_boot_ms > view->now.boot_ms) {
+    if (is_current && pause_end_boot_ms > view->now.boot_ms) {
         buf_printf(why,
                    "back-off %llu s: %u nodes died in a row, each soon after starting a pod of "
                    "this workload",
@@ -152,7 +154,9 @@ static void describe_vacancy(const struct control *control, const struct control
         return;
     }
     version_auto_t version = {.spec = NULL};
-    const bool has_version = version_current(view, workload, &version);
+    const bool has_version = is_current
+                                 ? version_current(view, workload, &version)
+                                 : version_newest_of(view, workload, 0, template_hash, &version);
     if (has_version && volumes_why(view, version.spec, slot->ordinal, why))
         return;
     json_auto_t *counts =
@@ -213,8 +217,13 @@ const char *control_why(const struct control *control, const struct control_view
     } else {
         bool is_ready = false;
         const struct pod_info best = best_of_slot(view->store, workload, slot, &is_ready);
-        if (!best.present)
-            describe_vacancy(control, view, workload, &slot, &why);
+        if (pending == NULL)
+            pending = pending_in_slot(control, view->store, workload, slot.ordinal);
+        if (pending != NULL &&
+            store_assignment_of_pod(view->store, pending->mirror.pod_uid) == NULL)
+            describe_vacancy(control, view, workload, &slot, pending->mirror.template_hash, &why);
+        else if (!best.present)
+            describe_vacancy(control, view, workload, &slot, workload->template_hash, &why);
         else if (best.awaited)
             unreachable_describe(view, workload, best.node, &why);
         else if (!is_ready)

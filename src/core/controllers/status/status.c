@@ -6,10 +6,9 @@
 
 #define PENDING_SHOWN_MAX 10
 
-static bool is_pending(const struct slot_assignments *slot, const struct slot_action *action)
+static bool is_pending(const struct pod_info *pod, const struct slot_action *action)
 {
-    return slot->best.present ? !slot->best.ready && !pod_info_is_finished(&slot->best)
-                              : action->idle == NULL;
+    return pod->present ? !pod->ready && !pod_info_is_finished(pod) : action->idle == NULL;
 }
 
 /* Adds the slots without a Ready pod to `status`, each with a reason. Its "placed" field is true if
@@ -22,18 +21,21 @@ static void add_pending(const struct control *control, const struct control_view
     struct slot_action *actions = controller_actions(workload->controller, workload_view, NULL);
     char why[512];
     for (uint32_t i = 0;
-         i < workload_view->slots_count && json_array_size(pending) < PENDING_SHOWN_MAX; i++)
-        if (is_pending(&workload_view->slots[i], &actions[i]) &&
-            controller_wants(workload->controller, workload_view->spec, i))
-            (void)json_array_append_new(
-                pending,
-                json_pack("{s:I, s:b, s:s}", "ordinal",
-                          workload_view->nodes != NULL ? 0 : (json_int_t)i, "placed",
-                          (int)workload_view->slots[i].best.present, "reason",
-                          workload_view->nodes != NULL
-                              ? why_node(control, view, workload, &workload_view->slots[i].best,
-                                         workload_view->nodes[i], why, sizeof(why))
-                              : control_why(control, view, workload->uid, i, why, sizeof(why))));
+         i < workload_view->slots_count && json_array_size(pending) < PENDING_SHOWN_MAX; i++) {
+        const uint64_t node = workload_view->nodes != NULL ? workload_view->nodes[i] : 0;
+        struct pod_info pod = workload_view->slots[i].best;
+        if (pending_in_slot(control, view->store, workload, node != 0 ? node : i) != NULL)
+            pod.present = false; /* A replacement fits nowhere. */
+        if (!is_pending(&pod, &actions[i]) ||
+            !controller_wants(workload->controller, workload_view->spec, i))
+            continue;
+        (void)json_array_append_new(
+            pending,
+            json_pack("{s:I, s:b, s:s}", "ordinal", node != 0 ? 0 : (json_int_t)i, "placed",
+                      (int)pod.present, "reason",
+                      node != 0 ? why_node(control, view, workload, &pod, node, why, sizeof(why))
+                                : control_why(control, view, workload->uid, i, why, sizeof(why))));
+    }
     if (json_array_size(pending) > 0)
         (void)json_object_set(status, "pendingSlots", pending);
     mem_free(actions);

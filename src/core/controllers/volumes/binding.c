@@ -504,8 +504,8 @@ static void retry_binding(const struct binder *binder)
     workload_schedule(binder->ctx->control, pod->workload, binder->again_boot_ms);
     if (!binder->is_rejected)
         return;
-    decline_slot(binder->ctx, pod->workload, pod->ordinal, reason, FAILED_HOLD_MS);
-    pod_stop(binder->ctx, pod, reason, false);
+    decline_pod(binder->ctx, pod, bytes_of_string(reason), FAILED_HOLD_MS);
+    pod_stop(binder->ctx, pod, reason);
 }
 
 bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -532,7 +532,7 @@ bool volumes_ready(const struct reconcile_context *ctx, struct control_workload 
             continue;
         volume_constraints(ctx->view, spec, pod->ordinal, &place);
         if (self != NULL && !volumes_allow(&place, self->record, reason)) {
-            pod_stop(ctx, pod, reason, false);
+            pod_stop(ctx, pod, reason);
             return false;
         }
         if (i == spec->claims_count)

@@ -87,7 +87,7 @@ bool external_claims_admit(const struct reconcile_context *ctx, struct control_p
     if (!list_externals(ctx->view, pod, spec) ||
         externals_fit(ctx, pod->externals, pod->externals_count, reason))
         return true;
-    pod_stop(ctx, pod, reason, false);
+    pod_stop(ctx, pod, reason);
     return false;
 }
 

@@ -6,11 +6,17 @@
 #include "control_internal.h"
 #include "state/progress_records.h"
 
+struct slot_pod {
+    uint32_t slot;
+    struct pod_info info;
+};
+
 struct collection {
     const struct control_view *world;
     struct workload_view *view;
     const struct control_workload *workload;
     uint64_t self;
+    size_t count, capacity; /* Of `view->slot_pods`. */
 };
 
 /* Returns true if the node should have a pod. This includes nodes that are too small, so that users
@@ -42,74 +48,33 @@ static void per_node_init(const struct control_view *view, uint64_t self,
     ret_view->first = per_node_slot(ret_view, self);
 }
 
-static void note_own(struct slot_assignments *slot, const struct pod_info *pod_info,
-                     uint64_t template_hash)
-{
-    if (!slot->own.present || pod_info_is_better(pod_info, &slot->own, template_hash)) {
-        slot->own_other = slot->own;
-        slot->own = *pod_info;
-    } else {
-        slot->own_other = *pod_info;
-    }
-}
-
-static void note_node(uint64_t *node, uint64_t other)
-{
-    *node = *node == 0 || *node == other ? other : NODES_DIFFER;
-}
-
-static void note_idle(struct slot_assignments *slot, uint64_t generation)
-{
-    if (slot->idle_count == 0 || generation < slot->idle_first)
-        slot->idle_first = generation;
-    if (generation > slot->idle_last)
-        slot->idle_last = generation;
-    slot->idle_count++;
-}
-
-static void note_templates(struct slot_assignments *slot, const struct pod_info *pod_info,
-                           bool current, bool serves)
-{
-    bool stopping = pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING;
-    slot->old = slot->old || !current;
-    if (serves && !current)
-        note_node(&slot->old_node, pod_info->node);
-    else if (!current && !stopping)
-        note_idle(slot, pod_info->object_generation);
-    if (!current || stopping)
-        return;
-    note_node(&slot->current_node, pod_info->node);
-    slot->current = true;
-    slot->stop_first = slot->stop_first || pod_info->stop_first;
-}
-
 static void note_assignment(const struct collection *collection, struct slot_assignments *slot,
-                            const struct pod_info *pod_info)
+                            struct pod_info *pod)
 {
-    uint64_t template_hash = collection->view->spec->template_hash;
-    bool stopping = pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING;
-    bool current = pod_info->template_hash == template_hash && !pod_info->moves;
-    bool serves = pod_info->available || pod_info_is_finished(pod_info);
+    const uint64_t template_hash = collection->view->spec->template_hash;
+    const bool current = pod->template_hash == template_hash;
+    const bool serves = pod->available || pod_info_is_finished(pod);
+    pod->next = slot->pods;
+    slot->pods = pod;
     slot->count++;
-    slot->running += !stopping;
-    if (!slot->newest.present || pod_info->object_generation > slot->newest.object_generation)
-        slot->newest = *pod_info;
-    if (!slot->best.present || pod_info_is_better(pod_info, &slot->best, template_hash))
-        slot->best = *pod_info;
-    note_templates(slot, pod_info, current, serves);
-    slot->started = slot->started || (!stopping && pod_info->state != WIRE_ASSIGNMENT_STATE_INTENT);
-    slot->serves = slot->serves || serves;
-    slot->done = slot->done || (current && serves);
-    if (pod_info->node != collection->self)
+    slot->old |= !current;
+    if (!slot->newest.present || pod->object_generation > slot->newest.object_generation)
+        slot->newest = *pod;
+    if (!slot->best.present || pod_info_is_better(pod, &slot->best, template_hash))
+        slot->best = *pod;
+    if (pod->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return;
-    if (pod_info->object_generation > slot->own_newest)
-        slot->own_newest = pod_info->object_generation;
-    if (stopping)
-        return;
-    if (pod_info->object_generation != ADOPTED_GENERATION)
-        note_own(slot, pod_info, template_hash);
-    else if (!slot->adopted.present || pod_info_is_better(&slot->adopted, pod_info, template_hash))
-        slot->adopted = *pod_info;
+    if (slot->kept == NULL ||
+        (serves == slot->serves ? pod_info_is_better(pod, slot->kept, template_hash) : serves))
+        slot->kept = pod;
+    slot->running++;
+    slot->current |= current;
+    slot->started |= pod->state != WIRE_ASSIGNMENT_STATE_INTENT;
+    slot->serves |= serves;
+    slot->done |= current && serves;
+    if (pod->node == collection->self && pod->object_generation != ADOPTED_GENERATION &&
+        (!slot->own.present || pod_info_is_better(pod, &slot->own, template_hash)))
+        slot->own = *pod;
 }
 
 static void count_pod(const struct collection *collection, const struct pod_info *pod_info)
@@ -130,17 +95,13 @@ bool pod_must_leave_node(const struct control_view *view, const struct control_w
                          const uint8_t pod_uid[static 16])
 {
     const struct control_member *holder = view->repelled ? member_of(view, node) : NULL;
-    if (holder == NULL || !place_evicts(spec, holder->record))
+    if (holder == NULL || !place_has_no_execute_taint(holder->record))
         return false;
-    /* A webhook may have given this pod a toleration that the others lack. */
-    const struct wire_assignment *assignment =
-        workload->admission != NULL ? store_assignment(view->store, node, pod_uid) : NULL;
-    struct version own = {.spec = NULL};
-    const bool stays = assignment != NULL && assignment->mutation != 0 &&
-                       version_of(view, workload, assignment, &own) &&
-                       !place_evicts(own.spec, holder->record);
-    version_fini(&own);
-    return !stays;
+    const struct wire_assignment *assignment = store_assignment(view->store, node, pod_uid);
+    version_auto_t own = {.spec = NULL};
+    if (assignment != NULL && version_of(view, workload, assignment, &own))
+        spec = own.spec;
+    return place_evicts(spec, holder->record);
 }
 
 static uint32_t slot_of(const struct collection *collection,
@@ -167,14 +128,15 @@ static bool is_left_behind(const struct collection *collection, const struct pod
 
 static bool collect(void *context, const struct store_assignment_brief *assignment)
 {
-    const struct collection *collection = context;
+    struct collection *collection = context;
     struct workload_view *view = collection->view;
     struct pod_info pod_info = pod_info_of(assignment);
     if (is_left_behind(collection, &pod_info))
         return true;
-    pod_info.moves =
-        pod_info.moves || pod_must_leave_node(collection->world, collection->workload, view->spec,
+    pod_info.must_leave = !pod_info_is_finished(&pod_info) &&
+                          pod_must_leave_node(collection->world, collection->workload, view->spec,
                                               assignment->node, pod_info.pod_uid);
+    pod_info.moves |= pod_info.must_leave;
     uint64_t in_ms;
     pod_info.available =
         pod_info_is_available(&pod_info, view->spec->min_ready_seconds, view->now.wall_ms, &in_ms);
@@ -189,18 +151,11 @@ static bool collect(void *context, const struct store_assignment_brief *assignme
     view->misplaced_count += view->nodes != NULL && slot >= view->slots_count &&
                              assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING;
     if (slot != NO_SLOT && (assignment->object_generation == ADOPTED_GENERATION ||
-                            !slot_is_released(collection->workload, assignment->state)))
-        note_assignment(collection, &view->slots[slot], &pod_info);
+                            !slot_is_released(collection->workload, assignment->state))) {
+        MEM_GROW(view->slot_pods, collection->count, collection->capacity);
+        view->slot_pods[collection->count++] = (struct slot_pod){slot, pod_info};
+    }
     return true;
-}
-
-/* Stops counting the old pod as serving if it was stopped before its replacement started. Gossip
- * may report the new pod before it reports that the old one stopped. */
-static void forget_stopped(struct slot_assignments *slot)
-{
-    if (slot->stop_first && slot->current && slot->current_node != NODES_DIFFER &&
-        slot->current_node == slot->old_node)
-        slot->serves = slot->done;
 }
 
 void workload_view_init(const struct control *control, const struct control_view *view,
@@ -223,13 +178,11 @@ void workload_view_init(const struct control *control, const struct control_view
     struct collection collection = {
         .world = view, .view = ret_view, .workload = workload, .self = control->config.node};
     adopted_each_in_slots(control, view->store, workload, collect, &collection);
-    for (uint32_t i = 0; i < ret_view->slots_count; i++)
-        forget_stopped(&ret_view->slots[i]);
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        struct slot_assignments *slot = &ret_view->slots[ret_view->first + i];
-        slot->history_template = slot_history(workload, i).template_hash;
-        slot->given_up = !workload_has_slot(workload, i);
-    }
+    for (size_t i = 0; i < collection.count; i++)
+        note_assignment(&collection, &ret_view->slots[ret_view->slot_pods[i].slot],
+                        &ret_view->slot_pods[i].info);
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        ret_view->slots[ret_view->first + i].given_up = !workload_has_slot(workload, i);
     run_show(workload, ret_view);
     adopted_show(control, view, workload, ret_view);
 }
@@ -237,6 +190,7 @@ void workload_view_init(const struct control *control, const struct control_view
 void workload_view_fini(struct workload_view *view)
 {
     mem_free(view->slots);
+    mem_free(view->slot_pods);
     mem_free(view->nodes);
     *view = (struct workload_view){.slots = NULL};
 }

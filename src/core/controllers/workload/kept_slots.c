@@ -57,25 +57,21 @@ static bool slot_set_has(const void *context, uint32_t ordinal)
     return ordinal < set->end && set->has[ordinal];
 }
 
-/* A slot that is given up and added again forgets its template. It keeps its generation, so that it
- * never runs an older version. */
+/* A slot that is given up and added again forgets its base. */
 void workload_take_slots(struct control_workload *workload, const struct slot_set *set)
 {
     if (set->end != workload->slots_count)
-        offers_forget(workload, NULL);
+        offers_forget(workload);
     workload_allocate_slots(workload, set->end);
     for (uint32_t i = 0; i < set->end; i++) {
         const bool is_added = set->has[i] && !workload_has_slot(workload, i);
         if (!set->has[i] && workload_has_slot(workload, i))
-            offers_forget(workload, NULL);
+            offers_forget(workload);
         workload->slots[i].given_up = !set->has[i];
         if (!is_added)
             continue;
-        slot_set_vacant_since(workload, i, BOOT_MS_NEVER);
         workload->slots[i].was_assigned = false;
-        workload->slots[i].is_added = true;
-        slot_set_history(workload, i,
-                         (struct slot_history){.generation = slot_history(workload, i).generation});
+        slot_set_history(workload, i, (struct slot_history){.generation = 0});
     }
     workload->slots_count = set->end;
     workload->scaling.kept_count = set->count;

@@ -73,7 +73,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     affinity_free_labels(workload);
     mem_free(workload->slots);
     mem_free(workload->once.slots);
-    mem_free(workload->vacant_since_boot_ms);
+    mem_free(workload->vacancies);
     mem_free(workload->histories);
     mem_free(workload->offers);
     mem_free(workload->cron_lease);
@@ -276,7 +276,7 @@ static void take_version(const struct reconcile_context *ctx, struct control_wor
     if (!workload->spec_valid)
         return;
     workload_update_slot_count(ctx, workload);
-    offers_forget(workload, NULL);
+    offers_forget(workload);
 }
 
 /* Returns true if the workload must not be reconciled because it, its progress object or its

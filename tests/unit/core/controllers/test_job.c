@@ -45,7 +45,7 @@ static void expect_fill(const char *expected)
     char fill[SLOTS + 1] = "";
     (void)decide();
     for (int i = 0; i < SLOTS; i++)
-        fill[i] = actions[i].fill == SLOT_FILL ? 'f' : 'w';
+        fill[i] = !actions[i].waits ? 'f' : 'w';
     ck_assert_str_eq(fill, expected);
 }
 

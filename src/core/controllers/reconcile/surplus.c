@@ -1,0 +1,139 @@
+/* Stops the local pods that their slots do not want: duplicates, and pods of other templates. */
+#include "control_internal.h"
+
+/* A standalone Pod is down while it restarts. Edits within this time cause a single restart, and
+ * the client that made them can still read and update the running pod. */
+#define EDIT_DELAY_MS 1000
+/* A new pod that exceeds maxSurge stays this long, because this node's view may only be late. */
+#define EXCESS_DELAY_MS 5000
+/* How long a replacement looks for other capacity before a failing old pod makes room for it. */
+#define MAKE_ROOM_MS 1000
+/* Retry delay if an adopted Pod cannot be deleted, such as when this node's clock is ahead. */
+#define DELETE_RETRY_MS 1000
+
+struct surplus_check {
+    const struct reconcile_context *ctx;
+    struct control_workload *workload;
+    const struct slot_assignments *slot;
+    const struct slot_action *action;
+    uint32_t ordinal;
+};
+
+/* A pod that has started yields to a better one of its template once that is Ready. If only one pod
+ * may run at a time, one that has not started yields to a started pod of any template. */
+static bool is_duplicate_pod(const struct surplus_check *check, const struct pod_info *own)
+{
+    const bool is_started = own->state != WIRE_ASSIGNMENT_STATE_INTENT;
+    if (!is_started && check->workload->controller->leased && check->slot->started)
+        return true;
+    for (const struct pod_info *other = check->slot->pods; other != NULL; other = other->next) {
+        if (other == own || other->template_hash != own->template_hash ||
+            other->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+            !pod_info_is_better(other, own, own->template_hash))
+            continue;
+        /* `mirrors_reconcile` decides between two started pods with one UID. */
+        const bool takes_over = (other->ready || pod_info_is_finished(other)) &&
+                                memcmp(own->pod_uid, other->pod_uid, sizeof(own->pod_uid)) != 0;
+        if ((!is_started || takes_over) &&
+            !unreachable_was_deleted(check->ctx->view->store, check->workload, check->ordinal,
+                                     other->pod_uid))
+            return true;
+    }
+    return false;
+}
+
+/* An old pod that does not serve may hold the only port or device that its replacement could use.
+ * One that was restored after the edit stays, because room was evidently not what is missing. */
+static bool blocks_its_repair(const struct surplus_check *check, const struct pod_info *own)
+{
+    const struct reconcile_context *ctx = check->ctx;
+    struct control_workload *workload = check->workload;
+    const struct vacancy *vacancy = vacancy_find(workload, check->ordinal, workload->template_hash);
+    if (own->template_hash != check->action->base || own->ready || check->slot->serves ||
+        vacancy == NULL || !vacancy_is_due(vacancy) || workload->spec->paused ||
+        own->created_wall_ms > workload->written_wall_ms)
+        return false;
+    const struct control_member *self = member_of(ctx->view, own->node);
+    return self != NULL && place_eligible(workload->spec, self->record) == PLACE_ELIGIBLE &&
+           workload_has_reached(ctx, workload, vacancy->since_boot_ms + MAKE_ROOM_MS);
+}
+
+static bool is_unwanted(const struct surplus_check *check, const struct pod_info *own)
+{
+    const struct slot_action *action = check->action;
+    const struct control_workload *workload = check->workload;
+    /* After a disk loss, a pod may be newer than the workload. Do not downgrade it. */
+    if (action->keeps_pods ||
+        (own->object_generation > workload->generation && !check->ctx->view->may_heal) ||
+        (pod_info_is_finished(own) && !pod_has_completed(workload, own) && !check->slot->done))
+        return false;
+    return (own->template_hash != action->base && own->template_hash != action->target) ||
+           blocks_its_repair(check, own);
+}
+
+/* Returns false while an unwanted pod has to stay. */
+static bool may_stop_now(const struct surplus_check *check, const struct pod_info *own,
+                         struct control_pod *pod)
+{
+    const struct reconcile_context *ctx = check->ctx;
+    struct control_workload *workload = check->workload;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (pod->unwanted_boot_ms == 0)
+        pod->unwanted_boot_ms = now_boot_ms;
+    if (own->template_hash == workload->template_hash)
+        return workload_has_reached(
+            ctx, workload, pod->unwanted_boot_ms + stretched_ms(ctx->view, EXCESS_DELAY_MS));
+    if (pod->state == POD_ASSIGNED || (check->slot->serves && check->slot->kept != own))
+        return true;
+    /* The slot goes down, so its replacement must be able to start. */
+    return !ctx->view->leaving && !disk_is_stuck(ctx) &&
+           (ctx->view->may_heal || !workload->controller->per_node) &&
+           workload_has_reached(ctx, workload, deaths_pause_end(workload, now_boot_ms)) &&
+           (!workload->controller->standalone ||
+            workload_has_reached(ctx, workload, pod->unwanted_boot_ms + EDIT_DELAY_MS));
+}
+
+/* Returns why the pod must stop now, or NULL. */
+static const char *why_surplus(const struct surplus_check *check, const struct pod_info *own,
+                               struct control_pod *pod)
+{
+    if (is_duplicate_pod(check, own))
+        return "another pod holds the slot";
+    if (check->action->stop != NULL && !pod_info_is_finished(own))
+        return check->action->stop;
+    if (!is_unwanted(check, own))
+        pod->unwanted_boot_ms = 0;
+    else if (may_stop_now(check, own, pod))
+        return own->template_hash == check->workload->template_hash ? "the rollout exceeds maxSurge"
+                                                                    : "the template changed";
+    return NULL;
+}
+
+static void stop_if_surplus(const struct surplus_check *check, const struct pod_info *own)
+{
+    const struct reconcile_context *ctx = check->ctx;
+    struct control_pod *pod = pod_find(ctx->control, own->pod_uid);
+    if (pod == NULL || pod_is_stopping(pod))
+        return;
+    const char *reason = why_surplus(check, own, pod);
+    if (own->object_generation != ADOPTED_GENERATION) {
+        if (reason != NULL)
+            pod_stop(ctx, pod, reason);
+    } else if ((reason != NULL || pod_is_finished(pod)) &&
+               store_object_by_uid(ctx->view->store, pod->workload->uid) != NULL &&
+               !ctx->output->write_object(ctx->output->context,
+                                          &(struct control_write){.key = pod->workload->key})) {
+        workload_schedule(ctx->control, check->workload, ctx->view->now.boot_ms + DELETE_RETRY_MS);
+    }
+}
+
+void surplus_stop(const struct reconcile_context *ctx, struct control_workload *workload,
+                  const struct slot_assignments *slots, const struct slot_action *actions)
+{
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct surplus_check check = {ctx, workload, &slots[i], &actions[i], i};
+        for (const struct pod_info *pod = slots[i].pods; pod != NULL; pod = pod->next)
+            if (pod->node == ctx->control->config.node)
+                stop_if_surplus(&check, pod);
+    }
+}

@@ -1,0 +1,105 @@
+/* Turns what a controller wants for each slot into the list of pods that are missing. */
+#include "base/memory.h"
+#include "scheduling.h"
+
+bool workload_may_overlap(const struct control_workload *workload)
+{
+    uint32_t surge, unavailable;
+    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
+                           &unavailable);
+    return surge > 0 && workload->controller->chooses_slots;
+}
+
+bool workload_wakes_here(const struct control *control, const struct control_workload *workload,
+                         uint32_t ordinal)
+{
+    return ordinal == 0 && workload->warm_node == control->config.node &&
+           !workload->slots[0].was_assigned;
+}
+
+/* Returns true if `pod` must be gone before its slot gets a pod of this template. */
+static bool is_in_the_way(const struct control_workload *workload, const struct slot_action *action,
+                          const struct pod_info *pod, uint64_t template_hash)
+{
+    if (pod->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return !workload_may_overlap(workload) ||
+               (pod->template_hash == template_hash && !pod->moves);
+    const bool is_moved = pod->moves && (pod->template_hash == template_hash || !action->restores);
+    return is_moved ? !workload_may_overlap(workload) : !action->surges;
+}
+
+/* Completes a vacancy that has its slot and template. Returns true if it may be filled now. */
+static bool examine_vacancy(const struct reconcile_context *ctx,
+                            const struct control_workload *workload,
+                            const struct slot_assignments *slot, const struct slot_action *action,
+                            struct vacancy *vacancy)
+{
+    const uint64_t hash = vacancy->template_hash;
+    bool is_blocked = false;
+    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next) {
+        const bool is_stopping = pod->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+        is_blocked |= is_in_the_way(workload, action, pod, hash);
+        vacancy->is_optional |= pod->template_hash == hash && !is_stopping && !pod->must_leave;
+    }
+    const struct pod_info *replaced = slot->kept != NULL ? slot->kept : slot->pods;
+    if (replaced != NULL && (replaced->template_hash != hash || replaced->moves))
+        vacancy->previous_node = replaced->must_leave && slot->running == 0 ? 0 : replaced->node;
+    /* A request that wakes the workload does not wait for its last pod to terminate. */
+    if (is_blocked && slot->running == 0 && ctx->view->may_heal && workload_may_overlap(workload) &&
+        workload_wakes_here(ctx->control, workload, vacancy->ordinal)) {
+        vacancy->previous_node = workload->warm_node;
+        is_blocked = false;
+    }
+    if (hash != workload->template_hash || member_of(ctx->view, vacancy->previous_node) == NULL)
+        vacancy->previous_node = 0;
+    return !is_blocked && !action->waits && (vacancy->is_base || !action->awaits_record);
+}
+
+struct vacancy_list {
+    struct vacancy *items;
+    size_t count, capacity;
+    bool has_new;
+};
+
+static void add_vacancy(const struct reconcile_context *ctx,
+                        const struct control_workload *workload,
+                        const struct slot_assignments *slot, const struct slot_action *action,
+                        struct vacancy vacancy, struct vacancy_list *list)
+{
+    if (!slot_lacks_pod(slot, vacancy.template_hash))
+        return;
+    const struct vacancy *known = vacancy_find(workload, vacancy.ordinal, vacancy.template_hash);
+    vacancy.previous_node = known != NULL ? known->previous_node : 0;
+    vacancy.since_boot_ms = BOOT_MS_NEVER;
+    if (examine_vacancy(ctx, workload, slot, action, &vacancy)) {
+        const bool is_new = known == NULL || known->since_boot_ms == BOOT_MS_NEVER;
+        vacancy.since_boot_ms = is_new ? ctx->view->now.boot_ms : known->since_boot_ms;
+        list->has_new |= is_new;
+    } else if (vacancy.previous_node == 0) {
+        return;
+    }
+    MEM_GROW(list->items, list->count, list->capacity);
+    list->items[list->count++] = vacancy;
+}
+
+void demand_update(const struct reconcile_context *ctx, struct control_workload *workload,
+                   const struct slot_assignments *slots, const struct slot_action *actions)
+{
+    struct vacancy_list list = {.items = NULL};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_action *action = &actions[i];
+        if (action->restores)
+            add_vacancy(
+                ctx, workload, &slots[i], action,
+                (struct vacancy){.ordinal = i, .template_hash = action->base, .is_base = true},
+                &list);
+        add_vacancy(ctx, workload, &slots[i], action,
+                    (struct vacancy){.ordinal = i, .template_hash = action->target}, &list);
+        workload->slots[i].was_assigned |= slots[i].count > 0;
+    }
+    mem_free(workload->vacancies);
+    workload->vacancies = list.items;
+    workload->vacancies_count = (uint32_t)list.count;
+    if (list.has_new)
+        deaths_note(ctx, workload);
+}

@@ -1,0 +1,173 @@
+/* Finds a node for each missing pod, whatever the reason that it is missing (proto/placement.md 3).
+ * At first, a vacancy may have a *proposer*, which offers it to the best node. Afterward, the nodes
+ * of its preference list take it in turn. If it fits on none of them, it may preempt. */
+#include "base/minmax.h"
+#include "scheduling.h"
+
+/* A node whose turn to fill a slot is more than this many turns away does not compute its exact
+ * rank yet. By then (5 s), another node has nearly always filled the slot. */
+#define TURNS_AHEAD 16
+
+static bool is_first_pod(const struct control_workload *workload, const struct vacancy *vacancy)
+{
+    return vacancy->template_hash == workload->template_hash &&
+           !workload->slots[vacancy->ordinal].was_assigned;
+}
+
+/* Returns when the vacancy may be filled at the earliest. */
+static boot_ms_t open_time(const struct control_view *view, const struct control_workload *workload,
+                           const struct vacancy *vacancy)
+{
+    if (vacancy->is_base)
+        return vacancy->since_boot_ms + stretched_ms(view, RESTORE_DELAY_MS);
+    return vacancy->template_hash == workload->template_hash
+               ? max_u64(vacancy->since_boot_ms, deaths_pause_end(workload, view->now.boot_ms))
+               : vacancy->since_boot_ms;
+}
+
+/* Returns when the first node in the preference list may take the vacancy. */
+static boot_ms_t first_turn_time(const struct control_view *view,
+                                 const struct control_workload *workload,
+                                 const struct vacancy *vacancy)
+{
+    const boot_ms_t boot_ms =
+        max_u64(open_time(view, workload, vacancy), workload->heal_since_boot_ms);
+    if (workload->controller->per_node)
+        return boot_ms;
+    if (vacancy->previous_node != 0)
+        return boot_ms + stretched_ms(view, REPLACEMENT_SPAN_MS + FIRST_PLACEMENT_WAIT_MS);
+    const bool is_offered =
+        is_first_pod(workload, vacancy) &&
+        view->now.wall_ms < workload->written_wall_ms + stretched_ms(view, OFFER_SPAN_MS);
+    return boot_ms + (is_offered ? stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
+}
+
+/* Returns true if this node wants to move the slot's pod, and has not chosen the node itself. */
+static bool moves_anywhere(const struct reconcile_context *ctx, const struct slot_assignments *slot)
+{
+    const struct control_pod *pod =
+        slot->own.moves ? pod_find(ctx->control, slot->own.pod_uid) : NULL;
+    return pod != NULL && pod->offered_boot_ms == 0;
+}
+
+static bool is_proposer(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct slot_assignments *slot, const struct vacancy *vacancy)
+{
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (workload->controller->per_node)
+        return false;
+    if (vacancy->previous_node != ctx->control->config.node)
+        return is_first_pod(workload, vacancy) && now_boot_ms < workload->submitted_until_boot_ms;
+    if (vacancy->is_optional)
+        return moves_anywhere(ctx, slot);
+    const boot_ms_t begin_boot_ms = open_time(ctx->view, workload, vacancy);
+    const boot_ms_t end_boot_ms = begin_boot_ms + stretched_ms(ctx->view, REPLACEMENT_SPAN_MS);
+    if (now_boot_ms < end_boot_ms)
+        workload_schedule(ctx->control, workload,
+                          now_boot_ms < begin_boot_ms ? begin_boot_ms : end_boot_ms);
+    return now_boot_ms >= begin_boot_ms && now_boot_ms < end_boot_ms;
+}
+
+/* Takes the vacancy if this node's turn has come, and otherwise waits for that. */
+static bool take_in_turn(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct vacancy *vacancy, const struct preferences *preferences)
+{
+    struct control *control = ctx->control;
+    uint32_t rank = 0;
+    while (rank < preferences->count && preferences->nodes[rank].node != control->config.node)
+        rank++;
+    if (rank == preferences->count) {
+        workload_schedule(control, workload, preferences->decline_expiry_boot_ms);
+        return false;
+    }
+    const bool crowded = preferences->nodes[rank].replicas > preferences->nodes[0].replicas;
+    const boot_ms_t at_boot_ms = first_turn_time(ctx->view, workload, vacancy) +
+                                 stretched_ms(ctx->view, (boot_ms_t)rank * SUCCESSOR_STEP_MS +
+                                                             (crowded ? SUCCESSOR_CROWDED_MS : 0));
+    if (ctx->view->now.boot_ms < at_boot_ms) {
+        workload_schedule(control, workload, at_boot_ms);
+        return false;
+    }
+    uint64_t rivals[TOP_CANDIDATES];
+    struct assign_options options = {.rank = rank, .decline_if_full = true, .notify_first = rivals};
+    for (size_t i = 0; i < preferences->count && options.notify_first_count < TOP_CANDIDATES; i++)
+        if (i != rank)
+            rivals[options.notify_first_count++] = preferences->nodes[i].node;
+    options.round =
+        preferences->count > 1 && !workload_wakes_here(control, workload, vacancy->ordinal);
+    return pod_assign(ctx, workload, vacancy->ordinal, vacancy->template_hash, &options);
+}
+
+static void await_turn(const struct reconcile_context *ctx, struct control_workload *workload,
+                       struct candidates *candidates, const struct vacancy *vacancy)
+{
+    struct control *control = ctx->control;
+    const uint32_t ordinal = vacancy->ordinal;
+    const boot_ms_t begin_boot_ms = first_turn_time(ctx->view, workload, vacancy);
+    /* No node may fill the slot yet, so do not build the preference list. */
+    if (ctx->view->now.boot_ms < begin_boot_ms) {
+        workload_schedule(control, workload, begin_boot_ms);
+        return;
+    }
+    candidates = candidates_of_template(ctx, workload, candidates, vacancy->template_hash);
+    if (candidates == NULL)
+        return;
+    preferences_auto_t preferences = slot_unsorted_list(ctx, workload, candidates, ordinal);
+    const uint64_t step_ms = stretched_ms(ctx->view, SUCCESSOR_STEP_MS);
+    const size_t turns = (ctx->view->now.boot_ms - begin_boot_ms) / step_ms + TURNS_AHEAD;
+    if (preference_list_is_behind(&preferences, workload, ordinal, control->config.node, turns)) {
+        workload_schedule(control, workload, begin_boot_ms + turns * step_ms);
+        return;
+    }
+    preference_list_sort(&preferences, workload, ordinal);
+    if (take_in_turn(ctx, workload, vacancy, &preferences))
+        candidates_add_replica(candidates, control->config.node);
+}
+
+/* Preempts for one pod of a template at a time, because that changes which node is cheapest. */
+static void preempt_first(const struct reconcile_context *ctx, struct control_workload *workload,
+                          struct candidates *candidates, bool is_current)
+{
+    for (uint32_t i = 0; i < workload->vacancies_count && ctx->control->has_priorities; i++) {
+        const struct vacancy *vacancy = &workload->vacancies[i];
+        if (!vacancy_is_due(vacancy) ||
+            (vacancy->template_hash == workload->template_hash) != is_current)
+            continue;
+        candidates = candidates_of_template(ctx, workload, candidates, vacancy->template_hash);
+        if (candidates != NULL)
+            preempt_for(ctx, workload, candidates, vacancy->ordinal,
+                        open_time(ctx->view, workload, vacancy));
+        return;
+    }
+}
+
+void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct candidates *candidates, const struct slot_assignments *slots)
+{
+    if (ctx->view->leaving)
+        return;
+    for (uint32_t i = 0; i < workload->vacancies_count; i++) {
+        struct vacancy *vacancy = &workload->vacancies[i];
+        vacancy->is_proposed_here = vacancy->since_boot_ms != BOOT_MS_NEVER &&
+                                    is_proposer(ctx, workload, &slots[vacancy->ordinal], vacancy);
+    }
+    offers_send(ctx, workload, candidates);
+    if (!ctx->view->may_heal)
+        return;
+    const size_t run_bytes = ctx->control->run_bytes;
+    const uint32_t first = workload->next_healed;
+    workload->next_healed = 0;
+    for (uint32_t n = 0; n < workload->vacancies_count; n++) {
+        const uint32_t i = (first + n) % workload->vacancies_count;
+        const struct vacancy *vacancy = &workload->vacancies[i];
+        if (!vacancy_is_due(vacancy) || vacancy->is_proposed_here)
+            continue;
+        if (workload_must_pause(ctx, workload, run_bytes)) {
+            workload->next_healed = (uint16_t)i;
+            break;
+        }
+        await_turn(ctx, workload, candidates, vacancy);
+    }
+    preempt_first(ctx, workload, candidates, false);
+    preempt_first(ctx, workload, candidates, true);
+}

@@ -1,0 +1,257 @@
+/* Decides which template each slot runs until a rollout replaces it: its base (proto/placement.md
+ * 5). The slots with one base are that template's count, like the replicas of an old ReplicaSet.
+ * Every node derives the bases from the pods that it sees. */
+#include "base/json_foreach.h"
+#include "control_internal.h"
+#include "model/admission/pod_security.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "store/count.h"
+
+/* An updated slot returns to the old template if it has been vacant for this long. */
+#define FALL_BACK_MS 10000
+
+/* ---- What a slot's own pods show */
+
+/* Returns true if a later rollout has finished. Such a template is never started again. */
+static bool is_superseded(const struct control_workload *workload, struct slot_history base)
+{
+    return base.template_hash != workload->stable.template_hash &&
+           base.template_hash != workload->template_hash &&
+           base.generation < workload->stable.generation;
+}
+
+static struct slot_history base_of_pod(const struct pod_info *pod, struct slot_history before)
+{
+    struct slot_history base = {.template_hash = pod->template_hash};
+    if (before.template_hash == pod->template_hash)
+        base = before;
+    if (pod->object_generation > base.generation)
+        base.generation = pod->object_generation;
+    base.has_record = pod->has_record;
+    base.has_served |= pod->available || pod_info_is_finished(pod);
+    return base;
+}
+
+/* An old template whose pods fit nowhere keeps its count too. */
+static void observe_pending(const struct control *control, const struct control_workload *workload,
+                            uint32_t ordinal, struct slot_history *base)
+{
+    for (struct pending_pod *pod = pending_from(control, workload->uid, ordinal);
+         pod != NULL && pod->mirror.slot == ordinal; pod = pending_after(pod)) {
+        const uint64_t hash = pod->mirror.template_hash;
+        if (base->template_hash == 0 && hash != workload->template_hash &&
+            workload->stable.template_hash != workload->template_hash)
+            *base = (struct slot_history){.generation = workload->stable.generation,
+                                          .template_hash = hash,
+                                          .has_record = true};
+    }
+}
+
+static struct slot_history observe_slot(const struct control *control,
+                                        const struct control_workload *workload, uint32_t ordinal,
+                                        const struct slot_assignments *slot)
+{
+    struct slot_history base = slot_history(workload, ordinal);
+    if (!workload->controller->keeps_templates)
+        return slot->kept != NULL ? base_of_pod(slot->kept, base) : base;
+    if (is_superseded(workload, base))
+        base = (struct slot_history){.generation = 0};
+    if (slot->serves)
+        base = base_of_pod(slot->kept, base);
+    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next) {
+        const struct slot_history own = base_of_pod(pod, base);
+        if (pod->state == WIRE_ASSIGNMENT_STATE_STOPPING || is_superseded(workload, own))
+            continue;
+        if (base.template_hash == 0 || base.template_hash == own.template_hash ||
+            (!base.has_served && own.generation < base.generation))
+            base = own;
+        else if (own.generation > base.generation && !own.has_served)
+            base.next_hash = own.template_hash;
+    }
+    if (base.template_hash == 0)
+        observe_pending(control, workload, ordinal, &base);
+    return base;
+}
+
+/* ---- Slots that get the base of others */
+
+/* Returns the pod spec without what its containers run, as a new reference. */
+static json_t *demands_of(struct bytes workload)
+{
+    static const char *const lists[] = {"containers", "initContainers"};
+    static const char *const fields[] = {
+        "image",   "imagePullPolicy", "command",       "args",          "env",
+        "envFrom", "startupProbe",    "livenessProbe", "readinessProbe"};
+    json_t *spec = slice_parse(
+        slice_member(slice_from_member(slice_from_member(workload, "spec"), "template"), "spec"));
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        JSON_ARRAY_FOREACH (container, json_object_get(spec, lists[i]))
+            for (size_t k = 0; k < sizeof(fields) / sizeof(fields[0]); k++)
+                (void)json_object_del(container, fields[k]);
+    }
+    return spec;
+}
+
+/* Returns true if anyone who may edit the workload could ask for any number of these pods. */
+static bool is_unrestricted(const struct store *store, const struct version *version)
+{
+    const char *name = version->spec->namespace_name;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct model_issues issues = {.count = 0};
+    buf_auto_t reason = BUF_INIT;
+    const struct store_object *namespace = model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
+                                               ? store_object(store, model_key_format(&key, text))
+                                               : NULL;
+    const struct model_pod_security enforced = model_pod_security_of(
+        namespace != NULL ? namespace->body : (struct bytes){.data = NULL}, "enforce");
+    const size_t violations = model_pod_security_check(version->body, &enforced, false, &issues);
+    model_issues_fini(&issues);
+    return violations == 0 && !model_needs_administrator(version->body, &reason) &&
+           store_count_objects(store, model_key_prefix(&model_kind_resourcequota, name, text), 1) ==
+               0;
+}
+
+/* The API admitted the replica count together with the current template. More slots may run an old
+ * one only if that gains no quota, privilege or identity. */
+static bool may_multiply(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, uint64_t template_hash)
+{
+    const struct store_object *current = store_object_by_uid(ctx->view->store, workload->uid);
+    version_auto_t old = {.spec = NULL};
+    if (current == NULL || !version_newest_of(ctx->view, workload, 0, template_hash, &old))
+        return false;
+    json_auto_t *admitted = demands_of(current->body), *needed = demands_of(old.body);
+    ctx->control->run_bytes += 4 * parse_cost_bytes(old.body) + parse_cost_bytes(current->body);
+    return json_equal(admitted, needed) || (strcmp(field_text(admitted, "serviceAccountName"),
+                                                   field_text(needed, "serviceAccountName")) == 0 &&
+                                            is_unrestricted(ctx->view->store, &old));
+}
+
+/* Returns the old base that is most likely to work; zeroed if no slot has one. */
+static struct slot_history best_old_base(const struct control_workload *workload)
+{
+    struct slot_history best = {.generation = 0};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_history base = slot_history(workload, i);
+        if (!workload_has_slot(workload, i) || base.template_hash == 0 ||
+            base.template_hash == workload->template_hash || base.generation > workload->generation)
+            continue;
+        if (best.template_hash == 0 || base.has_served > best.has_served ||
+            (base.has_served == best.has_served && base.generation < best.generation))
+            best = base;
+    }
+    return best;
+}
+
+static bool is_overdue(const struct reconcile_context *ctx, struct control_workload *workload,
+                       uint32_t ordinal, uint64_t template_hash)
+{
+    const struct vacancy *vacancy = vacancy_find(workload, ordinal, template_hash);
+    return vacancy != NULL && vacancy_is_due(vacancy) &&
+           workload_has_reached(ctx, workload, vacancy->since_boot_ms + FALL_BACK_MS);
+}
+
+/* Returns the base that a slot without a serving pod should have. */
+static struct slot_history wanted_base(const struct reconcile_context *ctx,
+                                       struct control_workload *workload, uint32_t ordinal,
+                                       struct slot_history old)
+{
+    const struct model_workload *spec = workload->spec;
+    const struct slot_history own = slot_history(workload, ordinal);
+    if (ordinal - spec->first_ordinal < spec->strategy.partition &&
+        workload->stable.template_hash != 0)
+        return workload->stable; /* Kubernetes' currentRevision. */
+    if (own.template_hash == 0)
+        return old.template_hash == 0 && spec->paused ? workload->stable : old;
+    if (!old.has_served || spec->paused || own.template_hash == old.template_hash)
+        return own;
+    /* An updated pod of a StatefulSet may have converted its data. */
+    return !own.has_served || (!workload->controller->has_stable_names &&
+                               is_overdue(ctx, workload, ordinal, own.template_hash))
+               ? old
+               : own;
+}
+
+static void inherit_bases(const struct reconcile_context *ctx, struct control_workload *workload,
+                          const struct slot_assignments *slots)
+{
+    const struct slot_history old = best_old_base(workload);
+    uint64_t checked_hash = workload->template_hash;
+    bool is_allowed = true;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        if (slots[i].serves || slots[i].given_up)
+            continue;
+        struct slot_history base = wanted_base(ctx, workload, i, old);
+        if (base.template_hash == 0 || base.template_hash == workload->template_hash ||
+            base.template_hash == slot_history(workload, i).template_hash)
+            continue;
+        if (base.template_hash != checked_hash)
+            is_allowed = may_multiply(ctx, workload, base.template_hash);
+        checked_hash = base.template_hash;
+        base.has_record = true; /* Or the pod would count as admitted while a webhook is down. */
+        base.next_hash = 0;
+        if (is_allowed)
+            slot_set_history(workload, i, base);
+    }
+}
+
+/* ---- Entry points */
+
+void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
+                  struct workload_view *view)
+{
+    struct slot_assignments *slots = view->slots + view->first;
+    uint64_t stored_hash = workload->template_hash, missing_hash = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        slot_set_history(workload, i, observe_slot(ctx->control, workload, i, &slots[i]));
+    if (!workload->controller->keeps_templates)
+        return;
+    inherit_bases(ctx, workload, slots);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_history base = slot_history(workload, i);
+        const uint64_t hash = base.template_hash;
+        const bool runs = slot_count_pods(&slots[i], hash) > 0;
+        if (slots[i].given_up || hash == 0)
+            continue;
+        if (!runs && hash != stored_hash && hash != missing_hash)
+            *(version_is_stored(ctx->view, workload, (struct slot_history){.template_hash = hash})
+                  ? &stored_hash
+                  : &missing_hash) = hash;
+        slots[i].base_template = runs || hash == stored_hash ? hash : 0;
+        slots[i].next_template = base.next_hash;
+    }
+}
+
+void bases_note_actions(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct workload_view *view, const struct slot_action *actions)
+{
+    const uint64_t current = workload->template_hash;
+    bool has_old_base = false, wants_old = view->pods.updated < view->pods.active;
+    if (!workload->controller->keeps_templates)
+        return;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        struct slot_history base = slot_history(workload, i);
+        if (view->slots[i].given_up)
+            continue;
+        has_old_base |= base.template_hash != 0 && base.template_hash != current;
+        wants_old |= actions[i].base != 0 || actions[i].target != current;
+        base.next_hash = actions[i].target != base.template_hash ? actions[i].target : 0;
+        if (base.template_hash != 0 && !view->spec->paused)
+            slot_set_history(workload, i, base);
+    }
+    workload->is_rolling |= has_old_base;
+    if (!ctx->view->may_heal)
+        return;
+    /* A node that knows of no old pod may just have missed it, so that alone ends no rollout. */
+    const bool is_certain = rollout_complete(view) || workload->was_empty ||
+                            (workload->is_rolling && !workload->controller->has_stable_names);
+    workload->was_empty = view->spec->replicas == 0;
+    if (wants_old || !is_certain || view->spec->paused)
+        return;
+    if (workload->is_rolling || workload->stable.template_hash != current)
+        workload->stable =
+            (struct slot_history){.generation = workload->generation, .template_hash = current};
+    workload->is_rolling = false;
+}
