@@ -98,16 +98,7 @@ struct sim_pod {
 };
 RB_HEAD(sim_pods, sim_pod);
 
-/* The highest generation that has run in a slot on this node (invariant 8). */
-struct sim_slot {
-    RB_ENTRY(sim_slot) link;
-    struct wire_slot slot;
-    uint64_t generation;
-    /* A pod of an older generation that a power loss interrupted, and that may restart. Zeroed if
-     * none. */
-    uint8_t interrupted_uid[16];
-};
-RB_HEAD(sim_slots, sim_slot);
+RB_HEAD(sim_finished_rollouts, sim_finished);
 
 /* A UID that this node has seen deleted (invariant 7). */
 struct sim_uid {
@@ -144,7 +135,8 @@ struct sim_node {
     uint64_t requested_sequence, persisted_sequence; /* Disk writes since the agent started. */
     struct sim_records disk;
     struct sim_pods pods;
-    struct sim_slots slots;
+    struct sim_finished_rollouts finished;
+    uint64_t sampled_ms; /* When `finished` was last updated. */
     struct sim_uids deleted;
     uint8_t shown[16][16]; /* The UID that this node reports for each workload. */
     bool is_shown[16];
@@ -379,6 +371,8 @@ void sim_disk_measure(struct sim_node *node, uint64_t *records_count, uint64_t *
 void sim_disk_die(struct sim *sim, struct sim_node *node);
 /* Loads the disk into a core that has not started. */
 void sim_disk_restore(struct sim *sim, struct sim_node *node);
+bool sim_disk_has(struct sim *sim, struct sim_node *node, enum effect_table table,
+                  struct bytes key);
 void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table table,
                    void (*visit)(struct sim *sim, struct bytes payload));
 /* Erases the node's disk. The node must be powered off. */
@@ -633,9 +627,14 @@ void liar_lie(struct sim *sim);
 /* ---- checks/pod_starts.c */
 void check_pod_started(struct sim *sim, struct sim_node *node,
                        const struct wire_assignment *assignment);
-/* Records that a power loss interrupted the pod. */
-void check_pod_interrupted(struct sim_node *node, const struct sim_pod *pod);
-void check_starts_free(struct sim_node *node);
+
+/* ---- checks/finished_rollouts.c */
+/* Call after each step of the node. */
+void finished_rollouts_sample(const struct sim *sim, struct sim_node *node);
+/* Call when a pod starts. */
+void finished_rollouts_check(struct sim *sim, struct sim_node *node,
+                             const struct wire_assignment *pod);
+void finished_rollouts_forget(struct sim_node *node);
 
 /* ---- checks/replication.c */
 void check_object(struct sim *sim, struct sim_node *node, const char *key);

@@ -10,7 +10,7 @@ TREE_GENERATE_BY_ARRAY(sim_uids, sim_uid, link, uid)
 void check_free(struct sim_node *node)
 {
     struct sim_uid *uid = NULL;
-    check_starts_free(node);
+    finished_rollouts_forget(node);
     while ((uid = RB_ROOT(&node->deleted)) != NULL) {
         RB_REMOVE(sim_uids, &node->deleted, uid);
         mem_free(uid);
@@ -20,6 +20,7 @@ void check_free(struct sim_node *node)
 void check_forget(struct sim_node *node)
 {
     struct sim_uid *uid = NULL, *next = NULL;
+    finished_rollouts_forget(node);
     RB_FOREACH_SAFE (uid, sim_uids, &node->deleted, next) {
         if (uid->sequence > node->persisted_sequence) {
             RB_REMOVE(sim_uids, &node->deleted, uid);

@@ -177,6 +177,14 @@ void node_lose_disk(struct sim *sim, struct sim_node *node)
     check_free(node); /* Also drop what the invariant checks remember about the node. */
 }
 
+bool sim_disk_has(struct sim *sim, struct sim_node *node, enum effect_table table, struct bytes key)
+{
+    struct sim_record probe = {.table = table, .key = hold(sim, key)};
+    const bool found = RB_FIND(sim_records, &node->disk, &probe) != NULL;
+    intern_release(sim->shared, probe.key);
+    return found;
+}
+
 void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table table,
                    void (*visit)(struct sim *sim, struct bytes payload))
 {

@@ -211,6 +211,7 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     sim_disk_commit(sim, node, &batch, sequence);
     buf_fini(&batch);
     plan_wake(sim, node);
+    finished_rollouts_sample(sim, node);
     /* Validate the core periodically. Doing so on every event would be too slow. */
     /* With `cron_runs`, workloads/cron_soak.c validates instead. */
     if (sim->options.cron_runs == 0 &&
@@ -422,7 +423,7 @@ void node_init(struct sim *sim, uint32_t index)
     node->clock_skew_ms = (int64_t)prng_below(&sim->prng, 100);
     RB_INIT(&node->disk);
     RB_INIT(&node->pods);
-    RB_INIT(&node->slots);
+    RB_INIT(&node->finished);
     RB_INIT(&node->deleted);
 }
 

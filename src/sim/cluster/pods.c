@@ -252,8 +252,6 @@ void sim_pods_adopt(struct sim *sim, struct sim_node *node)
 void sim_pods_lose(struct sim_node *node)
 {
     struct sim_pod *pod = NULL;
-    while ((pod = RB_ROOT(&node->pods)) != NULL) {
-        check_pod_interrupted(node, pod);
+    while ((pod = RB_ROOT(&node->pods)) != NULL)
         drop_pod(node, pod);
-    }
 }
