@@ -79,6 +79,7 @@ struct sim_pod {
     RB_ENTRY(sim_pod) link;
     uint8_t uid[16];
     struct bytes tag; /* Owned. */
+    json_t *template; /* From the body that the pod was started with. Owned. */
     bool ready, stopping;
     bool finished, failed;   /* Used only for a Job's pod. */
     bool is_cron_run;        /* Belongs to the CronJob that forbids concurrent runs. */
@@ -138,6 +139,7 @@ struct sim_node {
     struct sim_finished_rollouts finished;
     uint64_t sampled_ms; /* When `finished` was last updated. */
     struct sim_uids deleted;
+    json_t *started; /* Its keys are the UIDs of the pods that have started here. May be NULL. */
     uint8_t shown[16][16]; /* The UID that this node reports for each workload. */
     bool is_shown[16];
     uint64_t used_cpu_milli, used_memory_bytes;
@@ -328,7 +330,6 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
 void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event);
 
 /* ---- cluster/identity.c */
-uint64_t node_memory_bytes(uint32_t index);
 /* Fills in the core's `config`, which then points into `name` and `node`. */
 void node_configure(struct sim *sim, struct sim_node *node, char name[static 16],
                     struct core_config *config);
@@ -508,7 +509,6 @@ bool daemons_has(const struct wire_assignment *assignment); /* True for a Daemon
 bool daemons_settled(struct sim *sim, char *reason);
 
 /* ---- workloads/affinity.c */
-uint32_t sim_zone(uint32_t node); /* Returns the node's zone, from 0 to 2. */
 /* Occasionally changes a Deployment with pod affinity rules. */
 void affinity_write(struct sim *sim, struct sim_node *node);
 void affinity_apply_all(struct sim *sim, struct sim_node *node);
@@ -608,10 +608,6 @@ void slowdowns_next(struct sim *sim);
 void slowdowns_end(struct sim *sim);
 
 /* ---- checks/scheduling.c */
-bool sim_wants_fast(uint32_t workload);
-bool sim_is_fast(uint32_t node);
-void check_constraints(struct sim *sim, const struct sim_node *node,
-                       const struct wire_assignment *assignment);
 /* Returns true if a Deployment or DaemonSet is in backoff because several nodes died soon after
  * starting its pods. */
 bool sim_backs_off(const struct sim *sim);
@@ -626,7 +622,8 @@ void liar_lie(struct sim *sim);
 
 /* ---- checks/pod_starts.c */
 void check_pod_started(struct sim *sim, struct sim_node *node,
-                       const struct wire_assignment *assignment);
+                       const struct wire_assignment *assignment, const json_t *template);
+void check_starts_free(struct sim_node *node);
 
 /* ---- checks/finished_rollouts.c */
 /* Call after each step of the node. */
@@ -663,8 +660,6 @@ void check_one_death(struct sim *sim);
 
 /* ---- checks/spread.c */
 #define SIM_NO_WORKLOAD UINT32_MAX
-/* Returns true if one more pod of a simulated Deployment fits on the node. */
-bool node_has_capacity(const struct sim_node *node);
 /* Places a new workload and checks its spread. Returns its number, or `SIM_NO_WORKLOAD` on a
  * violation. */
 uint32_t check_spread_begin(struct sim *sim);
@@ -674,6 +669,12 @@ void check_spread(struct sim *sim, uint32_t workload, const char *when);
 void check_priority(struct sim *sim);
 
 /* ---- checks/rollout.c */
+struct sim_bounds {
+    bool is_rolling; /* Otherwise both counts are 0. */
+    uint32_t surge, unavailable;
+};
+/* Resolves a stored workload's maxSurge and maxUnavailable, without the code that the core uses. */
+struct sim_bounds rollout_bounds(const json_t *workload, uint32_t replicas);
 /* Runs and checks several rollouts in a converged cluster. */
 void check_rollouts(struct sim *sim);
 /* Call when a pod starts, becomes Ready, stops or is gone. */

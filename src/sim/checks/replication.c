@@ -2,6 +2,7 @@
  * acknowledged writes persist (durability.c). Invariant 7: deleted objects stay deleted. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "sim_internal.h"
 
@@ -10,6 +11,7 @@ TREE_GENERATE_BY_ARRAY(sim_uids, sim_uid, link, uid)
 void check_free(struct sim_node *node)
 {
     struct sim_uid *uid = NULL;
+    check_starts_free(node);
     finished_rollouts_forget(node);
     while ((uid = RB_ROOT(&node->deleted)) != NULL) {
         RB_REMOVE(sim_uids, &node->deleted, uid);
@@ -86,23 +88,36 @@ static void check_unknown_fields(struct sim *sim, const struct sim_node *node)
         sim_break(sim, "m%u lost the unknown fields of a newer node", node->index);
 }
 
+struct object_comparison {
+    struct sim *sim;
+    uint32_t node;
+    const struct core *other;
+};
+
+static bool compare_object(void *context, const struct core_object *object)
+{
+    const struct object_comparison *comparison = context;
+    struct core_object other;
+    if (!core_object(comparison->other, object->key, &other) ||
+        !bytes_equal(object->body, other.body) || object->version.hlc != other.version.hlc)
+        sim_break(comparison->sim, "invariant 4: m%u disagrees about %s with equal digests",
+                  comparison->node, object->key);
+    return true;
+}
+
 /* Checks invariants 4, 5 and 7 on one node. */
 static void check_node(struct sim *sim, struct sim_node *node, struct core *reference)
 {
     core_validate(node->core);
     check_unknown_fields(sim, node);
+    core_each_object(node->core, "", compare_object,
+                     &(struct object_comparison){sim, node->index, reference});
+    core_each_object(reference, "", compare_object,
+                     &(struct object_comparison){sim, node->index, node->core});
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
         const struct sim_workload *workload = &sim->workloads[i];
         struct core_object object;
-        struct core_object other;
         bool there = core_object(node->core, workload->key, &object);
-        bool other_there = core_object(reference, workload->key, &other);
-        if (there != other_there ||
-            (there && (object.body.size_bytes != other.body.size_bytes ||
-                       memcmp(object.body.data, other.body.data, object.body.size_bytes) != 0 ||
-                       object.version.hlc != other.version.hlc)))
-            sim_break(sim, "invariant 4: m%u disagrees about %s with equal digests", node->index,
-                      workload->key);
         durability_check(sim, node, i);
         static const uint8_t none[16];
         if (there && memcmp(workload->deleted_uid, none, 16) != 0 &&

@@ -4,12 +4,16 @@
  * templates precede the working one. The check stops once a member is considered dead, because its
  * successors then start their own pods. A successor also fills a slot whose new assignment is lost
  * or 100 ms late, so maxSurge is checked only when gossip is prompt. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "model/decode/workload.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "sim_internal.h"
 
 #define ROLLOUTS 2
@@ -22,6 +26,30 @@ static const char *const strategies[] = {
     "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}",
     "{\"rollingUpdate\":{\"maxSurge\":\"25%\",\"maxUnavailable\":\"25%\"}}",
 };
+
+static uint32_t resolve_share(const json_t *share, uint32_t total, bool rounds_up)
+{
+    if (!json_is_string(share))
+        return (uint32_t)json_integer_value(share);
+    return ((uint32_t)strtoul(json_text(share), NULL, 10) * total + (rounds_up ? 99 : 0)) / 100;
+}
+
+struct sim_bounds rollout_bounds(const json_t *workload, uint32_t replicas)
+{
+    const json_t *strategy = field_at(workload, "spec.strategy");
+    if (strategy == NULL)
+        strategy = field_at(workload, "spec.updateStrategy");
+    if (strcmp(field_text(strategy, "type"), "RollingUpdate") != 0)
+        return (struct sim_bounds){.is_rolling = false};
+    struct sim_bounds bounds = {
+        .is_rolling = true,
+        .surge = resolve_share(field_at(strategy, "rollingUpdate.maxSurge"), replicas, true),
+        .unavailable =
+            resolve_share(field_at(strategy, "rollingUpdate.maxUnavailable"), replicas, false)};
+    if (bounds.surge == 0 && bounds.unavailable == 0)
+        bounds.unavailable = 1;
+    return bounds;
+}
 
 /* Returns true if the pod is stopping or draining. */
 static bool is_stopping(const struct sim_node *node, const struct sim_pod *pod)
@@ -172,8 +200,10 @@ static void apply(struct sim *sim, const struct change *change, bool works)
     struct error error = ERROR_INIT;
     char *body = users_body(sim, change->number, change->replicas, change->strategy);
     if (model_workload_decode(bytes_of_string(body), &spec, &error) == 0) {
-        model_strategy_resolve(&spec.strategy, spec.replicas, &rollout->surge,
-                               &rollout->unavailable);
+        json_auto_t *object = model_body_parse(bytes_of_string(body));
+        const struct sim_bounds bounds = rollout_bounds(object, spec.replicas);
+        rollout->surge = bounds.surge;
+        rollout->unavailable = bounds.unavailable;
         rollout->checked = sim->options.nodes <= NODES_MAX_CHECKED;
         if (!works)
             sim->broken_template = spec.template_hash;

@@ -1,34 +1,8 @@
-/* Invariants that every node must always satisfy. Invariant 12: hard placement constraints hold.
- * Invariant 17: pending slots have a reason. */
+/* Invariant 17: pending slots have a reason. */
 #include <string.h>
 
 #include "model/decode/workload.h"
 #include "sim_internal.h"
-
-/* Every third workload requires a fast disk. Even-numbered nodes have one. */
-bool sim_wants_fast(uint32_t workload)
-{
-    return workload % 3 == 2;
-}
-
-bool sim_is_fast(uint32_t node)
-{
-    return node % 2 == 0;
-}
-
-/* Invariant 12: hard constraints are never violated. */
-void check_constraints(struct sim *sim, const struct sim_node *node,
-                       const struct wire_assignment *assignment)
-{
-    for (uint32_t i = 0; i < sim->workloads_count; i++) {
-        const char *key = sim->workloads[i].key;
-        if (strlen(key) == assignment->workload_key.size_bytes &&
-            memcmp(key, assignment->workload_key.data, assignment->workload_key.size_bytes) == 0 &&
-            sim_wants_fast(i) && !sim_is_fast(node->index))
-            sim_break(sim, "invariant 12: m%u runs a pod of %s, which its selector excludes",
-                      node->index, key);
-    }
-}
 
 struct ready_slots {
     bool ready[1024];

@@ -6,11 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "sim_internal.h"
-
-/* Resource requests of the pods created by workloads/deployments.c. */
-#define POD_CPU_MILLI    100
-#define POD_MEMORY_BYTES (UINT64_C(128) << 20)
+#include "eligibility.h"
 
 static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[static 16])
 {
@@ -20,12 +16,6 @@ static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[st
     return count;
 }
 
-bool node_has_capacity(const struct sim_node *node)
-{
-    return node->used_cpu_milli + POD_CPU_MILLI <= SIM_CPU_MILLI &&
-           node->used_memory_bytes + POD_MEMORY_BYTES <= node_memory_bytes(node->index);
-}
-
 void check_spread(struct sim *sim, uint32_t number, const char *when)
 {
     struct core_object object;
@@ -33,6 +23,7 @@ void check_spread(struct sim *sim, uint32_t number, const char *when)
     if (number == SIM_NO_WORKLOAD || sim->result->broken ||
         !core_object(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key, &object))
         return;
+    json_auto_t *template = sim_template_parse(object.body);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         uint32_t count = replicas_on(node, object.uid);
@@ -42,7 +33,7 @@ void check_spread(struct sim *sim, uint32_t number, const char *when)
             most = count;
             most_at = i;
         }
-        if (count < least && node_has_capacity(node)) {
+        if (count < least && sim_node_fits(node, template)) {
             least = count;
             least_at = i;
         }
@@ -63,7 +54,7 @@ static void await_disks(struct sim *sim)
 uint32_t check_spread_begin(struct sim *sim)
 {
     uint32_t number = sim->workloads_count;
-    ASSERT(number < SIM_WORKLOADS_MAX && !sim_wants_fast(number));
+    ASSERT(number < SIM_WORKLOADS_MAX);
     uint32_t replicas = (uint32_t)prng_between(&sim->prng, 2, 8);
     await_disks(sim);
     sim->workloads_count++;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "eligibility.h"
 #include "shoal/successors.h"
 
 /* All predictions together take O(slots * nodes^2). */
@@ -18,6 +19,7 @@
 
 struct lost_pod {
     struct wire_slot slot;
+    json_t *template; /* Owned. */
     wall_ms_t created_wall_ms;
     uint32_t replicas_count; /* Replicas of the workload on the failed node. */
     /* The nodes that predicted a takeover of the workload, or that had no reason to. */
@@ -25,6 +27,7 @@ struct lost_pod {
 };
 
 struct sim_forecast {
+    struct core *observer;
     uint64_t victim;
     struct lost_pod *pods;
     size_t count, capacity;
@@ -47,8 +50,10 @@ static bool note_lost(void *context, const struct wire_assignment *pod)
         return true;
     if (find(forecast, &pod->slot) == NULL) {
         MEM_GROW(forecast->pods, forecast->count, forecast->capacity);
-        forecast->pods[forecast->count++] =
-            (struct lost_pod){.slot = pod->slot, .created_wall_ms = pod->created_wall_ms};
+        forecast->pods[forecast->count++] = (struct lost_pod){
+            .slot = pod->slot,
+            .template = sim_template_parse(core_assignment_body(forecast->observer, pod)),
+            .created_wall_ms = pod->created_wall_ms};
     }
     find(forecast, &pod->slot)->replicas_count++;
     return true;
@@ -73,8 +78,9 @@ struct sim_forecast *check_successors_begin(struct sim *sim, uint64_t victim)
 {
     struct sim_forecast *forecast = MEM_NEW(struct sim_forecast);
     forecast->victim = victim;
-    if (sim->options.nodes <= NODES_MAX)
-        core_each_assignment(sim_any_core(sim, UINT32_MAX), note_lost, forecast);
+    forecast->observer = sim_any_core(sim, UINT32_MAX);
+    if (sim->options.nodes <= NODES_MAX && !sim->result->broken)
+        core_each_assignment(forecast->observer, note_lost, forecast);
     if (forecast->count > 0)
         (void)sim_run_until(sim, sim->now_ms + POD_AGE_MS_MIN);
     for (uint32_t i = 0; i < sim->options.nodes && forecast->count > 0; i++) {
@@ -116,7 +122,7 @@ static void check_pod(struct sim *sim, const struct lost_pod *lost)
         struct sim_node *node = &sim->nodes[i];
         if (node->core == NULL)
             continue;
-        if (lost->is_prepared[i] && !node_has_capacity(node))
+        if (lost->is_prepared[i] && !sim_node_has_capacity(node, lost->template))
             return;
         if (!lost->is_prepared[i] && runs_slot(node, &lost->slot))
             surprised = i;
@@ -135,6 +141,8 @@ void check_successors(struct sim *sim, struct sim_forecast *forecast)
     for (size_t i = 0; i < forecast->count && !sim->result->broken; i++)
         if (forecast->pods[i].replicas_count == 1)
             check_pod(sim, &forecast->pods[i]);
+    for (size_t i = 0; i < forecast->count; i++)
+        json_decref(forecast->pods[i].template);
     mem_free(forecast->pods);
     mem_free(forecast);
 }

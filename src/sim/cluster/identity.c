@@ -47,7 +47,7 @@ struct bytes node_unknown_messages(void)
     return (struct bytes){unknown_message, sizeof(unknown_message)};
 }
 
-uint64_t node_memory_bytes(uint32_t index)
+static uint64_t node_memory_bytes(uint32_t index)
 {
     return index % 4 == 3 ? SIM_MEMORY_SMALL_BYTES : SIM_MEMORY_BYTES;
 }
@@ -86,8 +86,8 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
     if (node->newer)
         config->self.unknown = (struct bytes){unknown_field, sizeof(unknown_field)};
     config->seed = prng_next(&sim->prng);
-    config->self.labels = labels[sim_zone(node->index)];
-    config->self.labels_count = sim_is_fast(node->index) ? 2 : 1;
+    config->self.labels = labels[node->index % 3];
+    config->self.labels_count = node->index % 2 == 0 ? 2 : 1;
     config->joining = sim->options.nodes > 1 && node->index != 0;
     /* Node 0 starts the cluster. The others use it and one random node as seeds. */
     if (sim->no_seeds)

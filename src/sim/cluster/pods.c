@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "checks/eligibility.h"
 #include "scenario/apps.h"
 #include "scenario/stats.h"
 #include "sim_internal.h"
@@ -34,6 +35,7 @@ static void drop_pod(struct sim_node *node, struct sim_pod *pod)
     node->used_memory_bytes -= pod->memory_bytes;
     RB_REMOVE(sim_pods, &node->pods, pod);
     sim_release(pod->tag);
+    json_decref(pod->template);
     mem_free(pod);
 }
 
@@ -67,14 +69,16 @@ void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect 
         pod->generation = assignment.object_generation;
         pod->template_hash = assignment.template_hash;
         pod->in_statefulset = statefulset_has(&assignment);
-        pod->cpu_milli = assignment.requests.cpu_milli;
-        pod->memory_bytes = assignment.requests.memory_bytes;
+        pod->template = sim_template_parse(effect->body);
+        const struct wire_resources requests = sim_template_requests(pod->template);
+        pod->cpu_milli = requests.cpu_milli;
+        pod->memory_bytes = requests.memory_bytes;
         RB_INSERT(sim_pods, &node->pods, pod);
         node->used_cpu_milli += pod->cpu_milli;
         node->used_memory_bytes += pod->memory_bytes;
         sim->result->pods_started++;
         sim->stats->pods_started++;
-        check_pod_started(sim, node, &assignment);
+        check_pod_started(sim, node, &assignment, pod->template);
         apps_check_start(sim, node, pod);
         admission_sim_pod_started(sim, node, &assignment, effect->body);
         ranks_started(sim, node, pod, &assignment);

@@ -5,13 +5,15 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "model/encoding/json_parser.h"
 #include "service/service.h"
 
 struct app {
     char name[16], key[64];
     char *body; /* The last version that was written; owned. */
     uint32_t replicas, version;
-    uint32_t lost_pods; /* Pods of any version whose nodes lost power. */
+    struct sim_bounds bounds; /* Those of `body`. */
+    uint32_t lost_pods;       /* Pods of any version whose nodes lost power. */
     bool has_rolled;
 };
 
@@ -36,6 +38,8 @@ static void write_deployment(struct sim *sim, struct sim_node *node, struct app 
     mem_free(app->body);
     app->body = request_canonical(text, &request.body.size_bytes);
     request.body.data = (const uint8_t *)app->body;
+    json_auto_t *object = model_body_parse(request.body);
+    app->bounds = rollout_bounds(object, app->replicas);
     request_send(sim, node, request);
 }
 
@@ -177,9 +181,8 @@ void apps_check_start(struct sim *sim, const struct sim_node *node, const struct
     const struct app *app = app_of(sim, pod);
     if (app == NULL || !app->has_rolled)
         return;
-    /* The default maxSurge is a quarter. Two successors of a lost pod may also choose different
-     * templates. */
-    uint32_t surge = (app->replicas + 3) / 4, count = rollout_count_surge(sim, pod, app->replicas);
+    /* Two successors of a lost pod may choose different templates. */
+    uint32_t surge = app->bounds.surge, count = rollout_count_surge(sim, pod, app->replicas);
     if (count > surge + app->lost_pods)
         sim_break(sim, "invariant 9: m%u starts a pod of %s, so %u slots surge, but maxSurge is %u",
                   node->index, app->name, count, surge);
@@ -191,8 +194,8 @@ void apps_check_stop(struct sim *sim, const struct sim_node *node, const struct 
     if (app == NULL || !pod->ready)
         return;
     struct sim_rollout rollout = {.desired = app->replicas};
-    /* Only a rollout may take Ready pods away, and by default a quarter of them. */
-    uint32_t unavailable = app->has_rolled ? app->replicas / 4 : 0, ready = 0, total = 0;
+    /* Only a rollout may take Ready pods away. */
+    uint32_t unavailable = app->has_rolled ? app->bounds.unavailable : 0, ready = 0, total = 0;
     memcpy(rollout.uid, pod->slot.workload_uid, sizeof(rollout.uid));
     (void)rollout_count_pods(sim, &rollout, &ready, &total);
     if (ready + unavailable + app->lost_pods < app->replicas)

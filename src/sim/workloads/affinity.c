@@ -1,13 +1,16 @@
 /* Deployments with pod affinity and topology spread rules, which users create, change and delete
  * during faults. Invariant 21 holds after convergence. Deployment `apart` has at most one pod per
  * zone. Deployment `together` has no pod alone in a zone. The per-zone pod counts of Deployment
- * `even` differ by at most one. A node's zone is its index modulo 3. */
+ * `even` differ by at most one. The check reads the rules and labels of the running pods. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
-#include "model/decode/workload.h"
-#include "sim_internal.h"
+#include "base/bytes.h"
+#include "base/json_foreach.h"
+#include "base/minmax.h"
+#include "checks/eligibility.h"
+#include "model/encoding/json_field.h"
 
 #define PREFIX      "deployments.apps/default/"
 #define ZONES_COUNT 3
@@ -31,11 +34,6 @@ static const struct {
               "\"whenUnsatisfiable\":\"DoNotSchedule\","
               "\"labelSelector\":{\"matchLabels\":{\"app\":\"even\"}}}],"},
 };
-
-uint32_t sim_zone(uint32_t node)
-{
-    return node % ZONES_COUNT;
-}
 
 static void key_of(enum ruled ruled, char key[static 64])
 {
@@ -98,76 +96,96 @@ void affinity_write(struct sim *sim, struct sim_node *node)
     }
 }
 
-struct placed {
-    struct sim *sim;
-    struct model_workload spec;
-    uint32_t counts[SLOTS_MAX]; /* Assignments per slot. */
-    uint32_t zones[ZONES_COUNT];
-    bool stale; /* Some pod is outdated, unwanted or not Ready. */
-};
+/* ---- Invariant 21 */
 
-static bool note_pod(void *context, const struct wire_assignment *assignment)
+static bool rule_selects(const json_t *rule, const struct sim_pod *pod)
 {
-    struct placed *placed = context;
-    bool known = assignment->slot.ordinal < SLOTS_MAX;
-    placed->stale = placed->stale || !known || !assignment->ready ||
-                    assignment->template_hash != placed->spec.template_hash;
-    if (known)
-        placed->counts[assignment->slot.ordinal]++;
-    for (uint32_t i = 0; i < placed->sim->options.nodes; i++)
-        if (placed->sim->nodes[i].node_id == assignment->node)
-            placed->zones[sim_zone(i)]++;
+    JSON_OBJECT_FOREACH (name, value, field_at(rule, "labelSelector.matchLabels"))
+        if (!json_equal(value, json_object_get(field_at(pod->template, "metadata.labels"), name)))
+            return false;
     return true;
 }
 
-static bool holds(const struct sim *sim, enum ruled ruled, const struct placed *placed)
+/* The pods that a rule selects: in one node's domain, in the emptiest domain, and in all. */
+struct domain_counts {
+    uint64_t here, least, total;
+};
+
+static struct domain_counts count_domains(struct sim *sim, const struct sim_node *host,
+                                          const json_t *rule)
 {
-    uint32_t most = 0, least = UINT32_MAX;
-    bool lonely = false;
-    for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        uint32_t count = placed->zones[sim_zone(i)];
-        if (sim->nodes[i].core == NULL)
+    struct domain_counts counts = {.least = UINT64_MAX};
+    json_auto_t *domains = json_object();
+    const char *key = field_text(rule, "topologyKey");
+    const struct bytes *own = sim_node_label(host, key);
+    for (struct sim_node *node = sim->nodes; node < sim->nodes + sim->options.nodes; node++) {
+        const struct bytes *domain = node->core != NULL ? sim_node_label(node, key) : NULL;
+        if (domain == NULL)
             continue;
-        most = count > most ? count : most;
-        least = count < least ? count : least;
-        lonely = lonely || (count == 1 && placed->spec.replicas > 1);
+        const char *name = (const char *)domain->data;
+        json_int_t count = json_integer_value(json_object_getn(domains, name, domain->size_bytes));
+        for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod))
+            count += rule_selects(rule, pod);
+        (void)json_object_setn_new(domains, name, domain->size_bytes, json_integer(count));
+        if (own != NULL && bytes_equal(*own, *domain))
+            counts.here = (uint64_t)count;
     }
-    return ruled == APART ? most <= 1 : ruled == TOGETHER ? !lonely : most <= least + 1;
+    JSON_OBJECT_FOREACH (name, count, domains) {
+        counts.least = min_u64(counts.least, (uint64_t)json_integer_value(count));
+        counts.total += (uint64_t)json_integer_value(count);
+    }
+    return counts;
 }
 
-static bool is_settled(struct sim *sim, uint32_t observer, enum ruled ruled, char *reason)
+static const json_t *required_rules(const struct sim_pod *pod, const char *kind)
 {
-    struct placed placed = {.sim = sim};
-    struct error error = ERROR_INIT;
-    struct core_object object;
-    char key[64];
-    key_of(ruled, key);
-    struct core *core = sim->nodes[observer].core;
-    if (!core_object(core, key, &object))
-        return true;
-    ASSERT(model_workload_decode(object.body, &placed.spec, &error) == 0);
-    core_each_assignment_of(core, object.uid, note_pod, &placed);
-    uint32_t pods_count = 0;
-    for (uint32_t i = 0; i < SLOTS_MAX; i++) {
-        placed.stale = placed.stale || placed.counts[i] > 1;
-        pods_count += placed.counts[i];
+    return field_at(field_at(field_at(pod->template, "spec.affinity"), kind),
+                    "requiredDuringSchedulingIgnoredDuringExecution");
+}
+
+/* Returns the kind of a rule that the pod violates, or NULL. */
+static const char *violated_rule(struct sim *sim, const struct sim_node *node,
+                                 const struct sim_pod *pod)
+{
+    JSON_ARRAY_FOREACH (rule, required_rules(pod, "podAntiAffinity"))
+        if (count_domains(sim, node, rule).here > rule_selects(rule, pod))
+            return "podAntiAffinity";
+    JSON_ARRAY_FOREACH (rule, required_rules(pod, "podAffinity")) {
+        const struct domain_counts counts = count_domains(sim, node, rule);
+        if (counts.here == rule_selects(rule, pod) && counts.total > counts.here)
+            return "podAffinity";
     }
-    bool settled = !placed.stale && pods_count == placed.spec.replicas;
-    bool right = holds(sim, ruled, &placed);
-    if (!settled || !right)
-        (void)snprintf(reason, SIM_REASON_BYTES,
-                       "%s %s according to m%u: %u replicas, with %u, %u and %u pods per zone", key,
-                       settled ? "violates its rule (invariant 21)" : "is not settled", observer,
-                       placed.spec.replicas, placed.zones[0], placed.zones[1], placed.zones[2]);
-    model_workload_fini(&placed.spec);
-    return settled && right;
+    JSON_ARRAY_FOREACH (rule, field_at(pod->template, "spec.topologySpreadConstraints")) {
+        const struct domain_counts counts = count_domains(sim, node, rule);
+        if (counts.here > counts.least + (uint64_t)field_number(rule, "maxSkew", 1))
+            return "topologySpreadConstraints";
+    }
+    return NULL;
+}
+
+static bool is_settled(struct sim *sim, struct sim_node *node, char *reason)
+{
+    char key[64];
+    for (enum ruled ruled = 0; ruled < RULED_COUNT; ruled++) {
+        key_of(ruled, key);
+        if (!workload_settled(node->core, key, reason))
+            return false;
+    }
+    for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod)) {
+        const char *kind = violated_rule(sim, node, pod);
+        if (kind != NULL) {
+            (void)snprintf(reason, SIM_REASON_BYTES, "a pod on m%u violates its %s (invariant 21)",
+                           node->index, kind);
+            return false;
+        }
+    }
+    return true;
 }
 
 bool affinity_settled(struct sim *sim, char *reason)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        for (enum ruled ruled = 0; ruled < RULED_COUNT; ruled++)
-            if (sim->nodes[i].core != NULL && !is_settled(sim, i, ruled, reason))
-                return false;
+        if (sim->nodes[i].core != NULL && !is_settled(sim, &sim->nodes[i], reason))
+            return false;
     return true;
 }

@@ -27,6 +27,7 @@ static struct usage measure(struct sim *sim)
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         struct core_stats stats;
+        check_starts_free(node); /* Exclude the simulator's own record of pods. */
         core_validate(node->core);
         core_stats(node->core, &stats);
         struct core_member self;

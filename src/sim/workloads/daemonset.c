@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "checks/eligibility.h"
 #include "model/decode/workload.h"
 #include "sim_internal.h"
 
@@ -71,7 +72,7 @@ static bool note_pod(void *context, const struct wire_assignment *assignment)
     return true;
 }
 
-static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
+static bool is_settled(struct sim *sim, uint32_t observer, const bool *wanted, char *reason)
 {
     struct daemons daemons = {.sim = sim};
     struct error error = ERROR_INIT;
@@ -81,16 +82,13 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
         ASSERT(model_workload_decode(object.body, &daemons.spec, &error) == 0);
         daemons.object = &object;
     }
-    bool fast = daemons.spec.node_selector.count > 0;
     core_each_assignment(core, note_pod, &daemons);
     bool settled = !daemons.stale;
     if (daemons.stale)
         (void)snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod according to m%u", KEY,
                        observer);
     for (uint32_t i = 0; i < sim->options.nodes && settled; i++) {
-        bool wanted =
-            daemons.object != NULL && sim->nodes[i].core != NULL && (!fast || sim_is_fast(i));
-        settled = daemons.counts[i] == wanted;
+        settled = daemons.counts[i] == wanted[i];
         if (!settled)
             (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u pods on m%u according to m%u", KEY,
                            daemons.counts[i], i, observer);
@@ -101,8 +99,16 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
 
 bool daemons_settled(struct sim *sim, char *reason)
 {
+    struct core_object object;
+    bool wanted[SIM_NODES_MAX] = {false};
+    json_auto_t *template = core_object(sim_any_core(sim, UINT32_MAX), KEY, &object)
+                                ? sim_template_parse(object.body)
+                                : NULL;
+    for (uint32_t i = 0; i < sim->options.nodes && template != NULL; i++)
+        wanted[i] =
+            sim->nodes[i].core != NULL && sim_node_excludes(&sim->nodes[i], template) == NULL;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->nodes[i].core != NULL && !is_settled(sim, i, reason))
+        if (sim->nodes[i].core != NULL && !is_settled(sim, i, wanted, reason))
             return false;
     return true;
 }

@@ -34,7 +34,7 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
         "\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":\"128Mi\"}}}]}}}}",
         workload, replicas, strategy != NULL ? "\"strategy\":" : "",
         strategy != NULL ? strategy : "", strategy != NULL ? "," : "", workload, workload,
-        sim_wants_fast(workload) ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", template_number);
+        workload % 3 == 2 ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", template_number);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
     return request_canonical(text, ret_size_bytes);
 }
