@@ -40,6 +40,7 @@ static const char usage[] =
     "  --csi               run workloads whose volumes belong to CSI drivers\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
     "  --gangs             run gangs of several priorities, and make their ranks fail\n"
+    "  --edits             edit workloads and nodes during the faults, and leave rollouts stuck\n"
     "  --history           let clients race for a few objects, and check that no write is lost\n"
     "  --no-api            run only the cores, and let users write to them directly\n"
     "  --scenario FILE     run the scenario in FILE (docs/development/simulator.md), once per "
@@ -96,6 +97,7 @@ enum option_id {
     CSI,
     ON_DEMAND,
     GANGS,
+    EDITS,
     HISTORY,
     NO_API,
     NO_SHRINK,
@@ -126,6 +128,7 @@ static const struct option long_options[] = {
     {"csi", no_argument, NULL, CSI},
     {"on-demand", no_argument, NULL, ON_DEMAND},
     {"gangs", no_argument, NULL, GANGS},
+    {"edits", no_argument, NULL, EDITS},
     {"history", no_argument, NULL, HISTORY},
     {"scenario", required_argument, NULL, SCENARIO},
     {"csv", required_argument, NULL, CSV},
@@ -230,6 +233,7 @@ static bool *flag_of(struct command *command, int id)
         [RUN_ONCE] = &command->options.run_once,
         [CSI] = &command->options.csi,
         [ON_DEMAND] = &command->options.on_demand,
+        [EDITS] = &command->options.edits,
         [GANGS] = &command->options.gangs,
         [REPLICAS] = &command->options.replicas,
         [SLOW] = &command->options.slow,
@@ -311,6 +315,8 @@ static void print_replay(const struct sim_options *options)
         (void)fputs(" --on-demand", stdout);
     if (options->gangs)
         (void)fputs(" --gangs", stdout);
+    if (options->edits)
+        (void)fputs(" --edits", stdout);
     if (options->history)
         (void)fputs(" --history", stdout);
     if (options->no_api)
@@ -320,6 +326,7 @@ static void print_replay(const struct sim_options *options)
 
 static void print_broken(const struct sim_options *options, const struct sim_result *result)
 {
+    (void)fputs(result->details, stdout);
     (void)printf("seed %" PRIu64 ": BROKEN at %" PRIu64 ".%03" PRIu64 " s: %s\n", options->seed,
                  result->at_ms / 1000, result->at_ms % 1000, result->invariant);
     print_replay(options);

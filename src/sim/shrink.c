@@ -43,7 +43,7 @@ void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_
         (void)close(ends[0]);
         sim_run(options, ret_result);
         (void)fflush(NULL);
-        /* One write(2) is enough, because the result is smaller than a page. */
+        /* One write(2) is enough, because the pipe blocks and no signal is handled. */
         ssize_t written = write(ends[1], ret_result, sizeof(*ret_result));
         _exit(written == (ssize_t)sizeof(*ret_result) ? 0 : 1);
     }

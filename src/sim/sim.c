@@ -8,6 +8,7 @@
 #include "checks/identity.h"
 #include "cluster/api_host.h"
 #include "cluster/connections.h"
+#include "edits/edits.h"
 #include "history/history.h"
 #include "scenario/apps.h"
 #include "scenario/script.h"
@@ -213,6 +214,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         csi_run(sim);
     else if (options->on_demand)
         on_demand_run(sim);
+    else if (options->edits)
+        edits_run(sim);
     else if (options->gangs)
         gangs_run(sim);
     else if (options->cron_runs > 0)

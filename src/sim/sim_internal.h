@@ -13,6 +13,8 @@
 #define SIM_EPOCH_WALL_MS UINT64_C(1760000000000)
 #define SIM_PORT          7600
 #define SIM_REASON_BYTES  256
+/* A pod with this image never becomes Ready. */
+#define SIM_BROKEN_IMAGE "never-ready"
 
 enum sim_event_kind {
     SIM_DATAGRAM,
@@ -278,6 +280,7 @@ struct sim {
     struct sim_admission *admission;       /* NULL without `options.admission`. */
     struct sim_replicas *replicas;         /* NULL without `options.replicas`. */
     struct sim_gangs *gangs;               /* NULL without `options.gangs`. */
+    struct sim_edits *edits;               /* NULL without `options.edits`. */
     struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL unless draining is being checked (checks/drain.c). */
@@ -608,7 +611,7 @@ void slowdowns_next(struct sim *sim);
 void slowdowns_end(struct sim *sim);
 
 /* ---- checks/scheduling.c */
-/* Returns true if a Deployment or DaemonSet is in backoff because several nodes died soon after
+/* Returns true if a workload is in backoff because several nodes died soon after
  * starting its pods. */
 bool sim_backs_off(const struct sim *sim);
 #define SIM_BACK_OFF_MS_MAX 300000
@@ -631,6 +634,8 @@ void finished_rollouts_sample(const struct sim *sim, struct sim_node *node);
 /* Call when a pod starts. */
 void finished_rollouts_check(struct sim *sim, struct sim_node *node,
                              const struct wire_assignment *pod);
+/* Returns the hash of the last template that the node knows to be rolled out, or 0. */
+uint64_t finished_rollouts_last(struct sim_node *node, const uint8_t uid[static 16]);
 void finished_rollouts_forget(struct sim_node *node);
 
 /* ---- checks/replication.c */

@@ -109,6 +109,12 @@ void finished_rollouts_check(struct sim *sim, struct sim_node *node,
             pod->slot.ordinal);
 }
 
+uint64_t finished_rollouts_last(struct sim_node *node, const uint8_t uid[static 16])
+{
+    const struct sim_finished *finished = find_finished(node, uid);
+    return finished != NULL ? finished->template_hash : 0;
+}
+
 void finished_rollouts_forget(struct sim_node *node)
 {
     struct sim_finished *finished = NULL;

@@ -76,6 +76,8 @@ bool sim_backs_off(const struct sim *sim)
         if (search.core != NULL)
             core_each_object(search.core, "deployments.apps/", find_back_off, &search);
         if (search.core != NULL && !search.found)
+            core_each_object(search.core, "statefulsets.apps/", find_back_off, &search);
+        if (search.core != NULL && !search.found)
             core_each_object(search.core, "daemonsets.apps/", find_daemon_back_off, &search);
     }
     return search.found;

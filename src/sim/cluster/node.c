@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "checks/contents.h"
 #include "connections.h"
+#include "edits/edits.h"
 #include "scenario/absences.h"
 #include "scenario/stats.h"
 #include "scenario/turnover.h"
@@ -233,6 +234,7 @@ void node_boot(struct sim *sim, struct sim_node *node)
     absences_configure(sim, node, config);
     turnover_configure(sim, node, name, config);
     soak_configure(sim, config);
+    edits_configure(sim, node, &config->self);
     node->core = core_new(config, node_now(sim, node));
     mem_free(config);
     sim_trace(sim, "m%u starts its agent, generation %u", node->index, (unsigned)node->generation);

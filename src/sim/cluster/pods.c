@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "checks/eligibility.h"
+#include "edits/edits.h"
+#include "model/encoding/json_field.h"
 #include "scenario/apps.h"
 #include "scenario/stats.h"
 #include "sim_internal.h"
@@ -140,6 +142,8 @@ static enum wire_assignment_state state_of(const struct sim_pod *pod)
 void sim_pods_probe(struct sim *sim, struct sim_node *node, struct sim_pod *pod, bool ready)
 {
     pod->ready = ready;
+    if (ready)
+        edits_pod_ready(sim, pod);
     apps_check_ready(sim, node, pod);
     check_rollout(sim);
     if (node->core != NULL)
@@ -171,6 +175,13 @@ static void end_pod(struct sim *sim, struct sim_node *node, struct sim_pod *pod)
                    (struct bytes){.data = NULL});
 }
 
+static bool is_broken(const struct sim *sim, const struct sim_pod *pod)
+{
+    return pod->template_hash == sim->broken_template ||
+           field_find(field_at(pod->template, "spec.containers"), "image", SIM_BROKEN_IMAGE) !=
+               NULL;
+}
+
 void sim_pods_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event)
 {
     struct sim_pod *pod = sim_pods_find(node, event->pod_uid);
@@ -180,7 +191,7 @@ void sim_pods_deliver(struct sim *sim, struct sim_node *node, const struct sim_e
         return;
     }
     if (event->kind == SIM_POD_READY) {
-        if (pod != NULL && !pod->stopping && pod->template_hash != sim->broken_template)
+        if (pod != NULL && !pod->stopping && !is_broken(sim, pod))
             sim_pods_probe(sim, node, pod, !pod->late);
         return;
     }

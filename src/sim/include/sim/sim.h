@@ -61,6 +61,7 @@ struct sim_options {
     bool csi;              /* The only workloads use the volumes of CSI drivers. */
     bool on_demand;        /* The only workload is a Deployment that scales to zero. */
     bool gangs;            /* Gangs compete with each other and with pods that stop slowly. */
+    bool edits;            /* Users edit workloads and nodes, and leave rollouts stuck. */
     bool history;          /* Clients race for a few objects, and no pods run. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
     bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
@@ -73,6 +74,7 @@ struct sim_options {
 struct sim_result {
     bool broken;
     char invariant[256]; /* Describes the violated invariant. */
+    char details[16384]; /* Lines that show what led to it; may be empty. */
     uint64_t at_ms;      /* Virtual time of the violation. */
     uint64_t trace_hash;
     uint64_t steps, datagrams, datagram_bytes, streams, stream_bytes, faults, writes_acknowledged,
