@@ -42,8 +42,11 @@ static void move(const struct reconcile_context *ctx, struct control_pod *pod)
 void rejection_move(const struct reconcile_context *ctx, struct control_workload *workload,
                     struct candidates *candidates, const struct slot_assignments *slot)
 {
-    struct control_pod *pod =
-        slot->own.present && slot->count == 1 ? pod_find(ctx->control, slot->own.pod_uid) : NULL;
+    const bool is_replacement = slot->own.template_hash == workload->template_hash &&
+                                slot_count_pods(slot, workload->template_hash) == 1;
+    struct control_pod *pod = slot->own.present && (slot->count == 1 || is_replacement)
+                                  ? pod_find(ctx->control, slot->own.pod_uid)
+                                  : NULL;
     if (pod == NULL || pod->rejected_boot_ms == 0 || !ctx->view->may_heal || ctx->view->leaving)
         return;
     candidates = candidates_of_template(ctx, workload, candidates, slot->own.template_hash);
