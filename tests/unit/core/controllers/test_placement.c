@@ -622,7 +622,8 @@ START_TEST(terminating_pods_in_a_full_quota_do_not_delay_healing)
     world_apply(&world, 0, &(struct world_spec){.replicas = 4, .image = 1});
     world_run(&world, 500);
     world.grace_ms = 60000;
-    world_apply(&world, 0, &(struct world_spec){.replicas = 4, .image = 2});
+    const char *surge = "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}";
+    world_apply(&world, 0, &(struct world_spec){.replicas = 4, .image = 2, .strategy = surge});
     world_run(&world, 2500);
     ck_assert_uint_eq(world.pods_started, 5);
     size_t fails = 0;

@@ -104,31 +104,22 @@ static struct control_workload *workload_at(size_t index)
     return workload_find(world.nodes[index].control, world.workload_uid);
 }
 
-/* The old and the new pod of a slot that was scaled away are still terminating when the agent
- * restarts. They then exit in either order. */
-START_TEST(a_removed_slot_keeps_its_newest_version)
+/* Users scale to zero so that the old version never meets the new data. */
+START_TEST(a_removed_slot_does_not_bring_its_template_back)
 {
-    struct world_spec spec = {.replicas = 1, .image = 1, .strategy = SURGE_1};
-    size_t holder = 0;
-    world.grace_ms = 60000;
+    struct world_spec spec = {.replicas = 4, .image = 1, .strategy = SURGE_1};
     world_apply(&world, 0, &spec);
     world_run(&world, 500);
-    spec.image = 2;
-    world_apply(&world, 0, &spec);
-    world_run(&world, 500);
-    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
-    const uint64_t newest = workload_at(holder)->generation;
     spec.replicas = 0;
     world_apply(&world, 0, &spec);
-    world_run(&world, 100);
-    ck_assert(world.nodes[holder].pods[0].stopping && world.nodes[holder].pods[1].stopping);
-    world_restart(&world, holder, true, NULL);
-    world_pod_lost(&world, holder, world.nodes[holder].pods[_i].uid);
-    world_pod_lost(&world, holder, world.nodes[holder].pods[1 - _i].uid);
-    world_run(&world, 100);
-    world_restart(&world, holder, false, NULL);
-    ck_assert_uint_eq(workload_at(holder)->slots_allocated_count, 1);
-    ck_assert_uint_eq(slot_history(workload_at(holder), 0).generation, newest);
+    world_run(&world, 500);
+    world.broken[2] = true;
+    world_apply(&world, 0, &(struct world_spec){.replicas = 4, .image = 2, .strategy = SURGE_1});
+    world_run(&world, 3000);
+    world_restart(&world, 0, _i == 1, NULL);
+    world_run(&world, 15000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 4);
 }
 END_TEST
 
@@ -153,6 +144,8 @@ START_TEST(a_release_during_recovery_keeps_the_stored_history)
     memcpy(older.slot.workload_uid, world.workload_uid, sizeof(world.workload_uid));
     struct wire_assignment newer = older;
     newer.object_generation = newer.template_hash = newer.admission = 2;
+    newer.ready = true;
+    history_note(workload_at(0), &older);
     history_persist(&ctx, workload_at(0), &older);
     ck_assert_uint_eq(disk.admission, 0);
     control_restore_history(ctx.control, &view, &newer, &output);
@@ -183,8 +176,9 @@ START_TEST(a_resumed_assignment_starts_its_own_version)
 }
 END_TEST
 
-/* A node that failed with both the old and the new pod of a slot resumes only the new one. */
-START_TEST(of_two_resumed_assignments_the_current_one_starts)
+/* A node that failed with both the old and the new pod of a slot resumes both, and then finishes.
+ */
+START_TEST(of_two_resumed_assignments_the_current_one_stays)
 {
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .strategy = SURGE_1});
@@ -198,15 +192,14 @@ START_TEST(of_two_resumed_assignments_the_current_one_starts)
     uint32_t started = world.pods_started;
     world_restart(&world, holder, false, NULL);
     world_run(&world, 15000);
-    ck_assert_uint_eq(world.pods_started, started + 1);
+    ck_assert_uint_eq(world.pods_started, started + 2);
     ck_assert_uint_eq(world_count(&world, 2, holder).ready, 1);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 1);
 }
 END_TEST
 
-/* Both assignments are on disk, because the older one's release was not persisted, and the template
- * has changed again. When the newer pod exits, the older one must not start. */
-START_TEST(of_two_resumed_assignments_the_older_one_never_starts)
+/* A rollout was stuck, and has been paused with a third template. */
+START_TEST(two_resumed_templates_keep_their_pods)
 {
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .strategy = SURGE_1});
@@ -223,7 +216,7 @@ START_TEST(of_two_resumed_assignments_the_older_one_never_starts)
     world_restart(&world, holder, false, NULL);
     for (int i = 0; i < 5; i++) {
         world_run(&world, 5000);
-        ck_assert_uint_eq(world_count(&world, 1, holder).pods, 0);
+        ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
         ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
         size_t at = 0;
         const struct wire_assignment *assignment = world_assignment_of_slot(&world, holder, 0, &at);
@@ -341,11 +334,11 @@ int main(void)
     tcase_add_test(tcase, own_slots_are_resumed_after_a_power_cut);
     tcase_add_test(tcase, adoption_reserves_for_the_running_version);
     tcase_add_test(tcase, slot_history_survives_a_restart);
-    tcase_add_loop_test(tcase, a_removed_slot_keeps_its_newest_version, 0, 2);
+    tcase_add_loop_test(tcase, a_removed_slot_does_not_bring_its_template_back, 0, 2);
     tcase_add_test(tcase, a_release_during_recovery_keeps_the_stored_history);
     tcase_add_test(tcase, a_resumed_assignment_starts_its_own_version);
-    tcase_add_test(tcase, of_two_resumed_assignments_the_current_one_starts);
-    tcase_add_test(tcase, of_two_resumed_assignments_the_older_one_never_starts);
+    tcase_add_test(tcase, of_two_resumed_assignments_the_current_one_stays);
+    tcase_add_test(tcase, two_resumed_templates_keep_their_pods);
     tcase_add_test(tcase, a_resumed_assignment_yields_to_the_current_template_elsewhere);
     tcase_add_test(tcase, an_unknown_version_is_replaced_by_the_current_one);
     tcase_add_test(tcase, an_assignment_that_no_longer_fits_is_released);

@@ -56,7 +56,7 @@ START_TEST(stays_within_surge_and_unavailable)
 }
 END_TEST
 
-/* Two pods never fit on one node. Without offer_elsewhere() the rollout stalls. Without
+/* Two pods never fit on one node. Without
  * declines_retract() each slot waits DECLINE_HOLD_MS for the node that the previous slot
  * vacated. */
 START_TEST(without_local_capacity_the_new_pod_starts_elsewhere)
@@ -107,7 +107,7 @@ START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
 END_TEST
 
 /* Capacity frees up next to the old pod before its node learns of the replacement that started
- * elsewhere. Fails if rolling_decide() does not call offer_is_outstanding(). */
+ * elsewhere. Fails if offers_send() does not call offer_is_outstanding(). */
 START_TEST(capacity_freed_during_an_offer_starts_no_second_pod)
 {
     struct world_spec spec = {.replicas = 11, .image = 1, .cpu = "1300m", .strategy = SURGE_1};
@@ -140,7 +140,7 @@ static bool is_end(const struct world *unused, size_t to, const struct wire_mess
 }
 
 /* Each assignment is a separate record, so the update that reports the old pod's termination may be
- * the only one lost. Fails if forget_stopped() does nothing. */
+ * the only one lost. */
 START_TEST(a_replaced_pod_counts_as_stopped_without_its_update)
 {
     given_ten_ready(UNAVAILABLE_2);
@@ -173,8 +173,7 @@ static struct world_pod *pod_beside_none(void)
 
 /* The first slot is updated in place and the second on another node. The second slot's old node
  * misses that update, so it stops its pod once the first slot is done. The third slot's node knows
- * of the new pod, but must not stop its own pod at the same time. Fails if `serving_before` in
- * rolling_decide() omits a slot with a current pod, or if offer_is_outstanding() is not called. */
+ * of the new pod, but must not stop its own pod at the same time. */
 START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_2};
@@ -198,10 +197,7 @@ START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
         world_run(&world, 1);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 1);
     world.broken[2] = true;
-    world_run(&world, 50);
-    /* Its offer is still outstanding. */
-    ck_assert_uint_eq(world_count(&world, 1, world.judged).ready, 1);
-    world_run(&world, 950);
+    world_run(&world, 1000);
     ck_assert_uint_eq(world_count(&world, 1, world.judged).pods, 0);
     ck_assert_uint_eq(world.ready_min, 2);
     world.broken[2] = false;
@@ -211,8 +207,7 @@ START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
 }
 END_TEST
 
-/* No node fits two pods, and a broken template occupies the only free node. If slot_has_failed()
- * always returned false, a SURGE_1 rollout would stall forever. */
+/* No node fits two pods, and a broken template occupies the only free node. */
 START_TEST(a_broken_rollout_is_repaired_by_the_next)
 {
     static const struct {
@@ -307,8 +302,8 @@ START_TEST(rescheduling_in_a_stuck_rollout_keeps_the_template)
     ck_assert_uint_eq(broken, 1);
     world_kill(&world, 3);
     world_run(&world, 20000);
-    ck_assert_uint_ge(world_count(&world, 1, SIZE_MAX).ready, 9);
-    ck_assert_uint_le(world_count(&world, 2, SIZE_MAX).pods, 2);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 10);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
     /* Once the template works, the rollout completes. */
     world.broken[2] = false;
     world_run(&world, 20000);
@@ -317,9 +312,7 @@ START_TEST(rescheduling_in_a_stuck_rollout_keeps_the_template)
 }
 END_TEST
 
-/* Rescheduling uses the newest version that has the old template, because that version may have run
- * on this node before and a slot's generation never decreases. Fails if assign_vacant_slot() uses
- * version_of(). */
+/* Rescheduling uses the newest version that has the old template. */
 START_TEST(rescheduling_uses_the_newest_version_of_the_old_template)
 {
     size_t holders[10], holder = 0;

@@ -1,0 +1,149 @@
+/* Tests which pods a Deployment has while its rollout cannot finish (proto/placement.md 5). */
+#include <stdlib.h>
+
+#include "world.h"
+
+#define SURGE_1 "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"
+#define BOTH_1  "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":1}}"
+
+static struct world world;
+
+/* The ways in which a rollout from image 1 can be held. */
+static const struct world_spec held[] = {
+    {.replicas = 2, .image = 2, .strategy = SURGE_1},
+    {.replicas = 2, .image = 3, .strategy = SURGE_1, .cpu = "64"},
+    {.replicas = 2, .image = 3, .strategy = SURGE_1, .pod = "\"nodeSelector\":{\"a\":\"b\"},"},
+    {.replicas = 2, .image = 3, .strategy = SURGE_1, .paused = true},
+    {.replicas = 2, .image = 3, .strategy = "{\"type\":\"Recreate\"}", .paused = true},
+};
+
+static void setup(void)
+{
+    world_init(&world, 2);
+    world.broken[2] = true;
+}
+
+static void teardown(void)
+{
+    world_fini(&world);
+}
+
+static void apply(struct world_spec spec, uint64_t run_ms)
+{
+    world_apply(&world, 0, &spec);
+    world_run(&world, run_ms);
+}
+
+static void given_held(int way)
+{
+    apply((struct world_spec){.replicas = 2, .image = 1, .strategy = SURGE_1}, 500);
+    apply(held[way], 500);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).pods, 0);
+}
+
+static void lose_pods(int image)
+{
+    for (size_t i = 0; i < world.nodes_count; i++)
+        for (size_t k = 0; k < WORLD_PODS_MAX; k++)
+            if (world.nodes[i].pods[k].there && world.nodes[i].pods[k].image == image)
+                world_pod_lost(&world, i, world.nodes[i].pods[k].uid);
+}
+
+START_TEST(lost_old_pods_return)
+{
+    given_held(_i);
+    lose_pods(1);
+    world_run(&world, 4500);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
+    ck_assert_uint_le(world_count(&world, -1, SIZE_MAX).pods, 3);
+}
+END_TEST
+
+START_TEST(old_pods_leave_a_node)
+{
+    given_held(_i);
+    world_watch(&world);
+    world_repel(&world, 1);
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, 1, 0).ready, 2);
+    ck_assert_uint_eq(world_count(&world, -1, 1).pods, 0);
+    ck_assert_uint_eq(world.ready_min, _i < 4 ? 2 : 1);
+}
+END_TEST
+
+START_TEST(added_replicas_run_the_old_template)
+{
+    struct world_spec spec = held[_i];
+    given_held(_i);
+    spec.replicas = 6;
+    apply(spec, 4500);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 6);
+}
+END_TEST
+
+/* Whoever scales the workload may have been allowed only the new template. */
+START_TEST(scaling_gains_no_privilege_identity_or_quota)
+{
+    static const struct world_spec restricted[] = {
+        {.replicas = 1, .image = 1, .pod = "\"hostPID\":true,"},
+        {.replicas = 1, .image = 1, .pod = "\"serviceAccountName\":\"admin\","},
+        {.replicas = 1, .image = 1, .cpu = "1"},
+    };
+    if (restricted[_i].cpu != NULL)
+        world_apply_quota(&world, 0, 100);
+    apply(restricted[_i], 500);
+    apply((struct world_spec){.replicas = 4, .image = 2, .strategy = SURGE_1}, 4500);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 1);
+}
+END_TEST
+
+START_TEST(a_finished_rollout_is_not_reversed)
+{
+    apply((struct world_spec){.replicas = 3, .image = 1, .strategy = BOTH_1}, 500);
+    apply((struct world_spec){.replicas = 3, .image = 3, .cpu = "3", .strategy = BOTH_1}, 3000);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 2); /* The third fits nowhere. */
+    world_kill(&world, 1);
+    world_run(&world, 15000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
+}
+END_TEST
+
+START_TEST(an_updated_slot_that_fits_nowhere_falls_back)
+{
+    apply((struct world_spec){.replicas = 3, .image = 1, .strategy = SURGE_1}, 500);
+    apply((struct world_spec){.replicas = 3, .image = 3, .cpu = "3", .strategy = SURGE_1}, 3000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 2);
+    world_kill(&world, 1);
+    world_run(&world, 15000);
+    ck_assert_uint_eq(world_count(&world, -1, 0).ready, 3);
+}
+END_TEST
+
+START_TEST(a_failing_pod_makes_room_for_its_repair)
+{
+    apply((struct world_spec){.replicas = 2, .image = 2, .cpu = "3", .strategy = SURGE_1}, 500);
+    apply((struct world_spec){.replicas = 2, .image = 3, .cpu = "3", .strategy = SURGE_1}, 3000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 2);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("core/controllers/demand");
+    TCase *tcase = tcase_create("demand");
+    const int count = (int)(sizeof(held) / sizeof(held[0]));
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, lost_old_pods_return, 0, count);
+    tcase_add_loop_test(tcase, old_pods_leave_a_node, 0, count);
+    tcase_add_loop_test(tcase, added_replicas_run_the_old_template, 0, count);
+    tcase_add_loop_test(tcase, scaling_gains_no_privilege_identity_or_quota, 0, 3);
+    tcase_add_test(tcase, a_finished_rollout_is_not_reversed);
+    tcase_add_test(tcase, an_updated_slot_that_fits_nowhere_falls_back);
+    tcase_add_test(tcase, a_failing_pod_makes_room_for_its_repair);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
