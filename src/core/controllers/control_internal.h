@@ -26,6 +26,7 @@
 #include "store/assignments.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
+#include "templates/profiles.h"
 #include "workload/adopted.h"
 
 static inline uint64_t stretched_ms(const struct control_view *view, uint64_t timeout_ms)
@@ -188,10 +189,10 @@ struct control_workload {
     uint64_t template_hash;
     struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
     uint64_t occupancy;        /* `workload_view.occupancy` at the last reconciliation. */
-    int32_t priority;          /* From the PriorityClass. */
     bool preempts;             /* May preempt pods of lower priority. */
-    bool has_rules;            /* The spec has required inter-pod rules, so it stays cached. */
+    bool has_rules;            /* The spec or a pod has required inter-pod rules. */
     TAILQ_ENTRY(control_workload) with_rules;
+    struct profiles profiles;
     /* NULL if invalid or evicted from the cache (see `workload_release_spec`). */
     struct model_workload *spec;
     TAILQ_ENTRY(control_workload) idle; /* Links `control.idle` while `is_idle` is set. */
@@ -279,7 +280,8 @@ struct control_pod {
     boot_ms_t moves_after_boot_ms;
     bool preempts; /* The pod starts once its preemption victims are gone (scheduling/preemption.c).
                     */
-    /* When the preempted pods must have exited; 0 until they are stopped. */
+    bool has_victims; /* They have been told to stop. */
+    /* When the preempted pods must have exited; 0 until the pod is due to start. */
     boot_ms_t preempts_until_boot_ms;
     bool is_new;                     /* It has never started, so the node must still be eligible. */
     struct control_lease *lease;     /* The lease on the pod's name; NULL if none was requested. */
@@ -702,6 +704,9 @@ bool version_is_stored(const struct control_view *view, const struct control_wor
  * this node. */
 bool version_newest_of(const struct control_view *view, const struct control_workload *workload,
                        uint64_t generation, uint64_t template_hash, struct version *ret_version);
+/* Finds the version from which a new pod of the template is created. */
+bool version_of_template(const struct control_view *view, const struct control_workload *workload,
+                         uint64_t template_hash, struct version *ret_version);
 void version_fini(struct version *version);
 /* The type of a local version that is freed when it goes out of scope. */
 #define version_auto_t __attribute__((cleanup(version_fini))) struct version

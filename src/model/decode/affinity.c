@@ -77,59 +77,22 @@ static void decode_node_preferences(struct model_decoder *decoder, const json_t 
 
 /* ---- Pod affinity */
 
-/* Returns true for the template hash labels that Kubernetes adds to pods. Shoal's pods may lack
- * them. */
-static bool is_template_key(const char *key)
-{
-    return strcmp(key, "pod-template-hash") == 0 || strcmp(key, "controller-revision-hash") == 0;
-}
-
-/* Adds the pod's own values of the labels in `keys` to the selector, as in Kubernetes. Labels that
- * the pod lacks are skipped. */
-static void join_keys(struct model_decoder *decoder, const json_t *json, const char *keys,
-                      enum model_selector_operator operator, const struct model_pairs * labels,
-                      struct model_pod_rule *rule)
-{
-    size_t keys_count = 0;
-    const char *const *names = model_decode_strings(decoder, json, keys, &keys_count);
-    struct model_selector *selector = &rule->selector;
-    if (keys_count == 0)
-        return;
-    struct model_selector_expression *expressions =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_selector_expression,
-                          selector->expressions_count + keys_count);
-    for (size_t i = 0; i < selector->expressions_count; i++)
-        expressions[i] = selector->expressions[i];
-    for (size_t i = 0; i < keys_count; i++) {
-        const char *value = model_pairs_get(labels, names[i]);
-        if (is_template_key(names[i]) && operator== MODEL_SELECTOR_IN)
-            rule->same_template = true;
-        else if (is_template_key(names[i]))
-            rule->other_templates = true;
-        if (value == NULL)
-            continue;
-        const char **values = MODEL_ARENA_ARRAY(&decoder->arena, const char *, 1);
-        values[0] = value;
-        expressions[selector->expressions_count++] = (struct model_selector_expression){
-            .key = names[i], .operator= operator, .values = values, .values_count = 1};
-    }
-    selector->expressions = expressions;
-}
-
 static void decode_selected(struct model_decoder *decoder, const json_t *json,
-                            const struct model_pairs *labels, struct model_pod_rule *rule)
+                            struct model_pod_rule *rule)
 {
     rule->topology_key = model_decode_text(decoder, json, "topologyKey");
     rule->counts_none = json_object_get(json, "labelSelector") == NULL;
     rule->selector = model_decode_selector(decoder, json, "labelSelector");
-    join_keys(decoder, json, "matchLabelKeys", MODEL_SELECTOR_IN, labels, rule);
-    join_keys(decoder, json, "mismatchLabelKeys", MODEL_SELECTOR_NOT_IN, labels, rule);
+    rule->match_keys =
+        model_decode_strings(decoder, json, "matchLabelKeys", &rule->match_keys_count);
+    rule->mismatch_keys =
+        model_decode_strings(decoder, json, "mismatchLabelKeys", &rule->mismatch_keys_count);
 }
 
 static void decode_term(struct model_decoder *decoder, const json_t *json,
-                        const struct model_pairs *labels, struct model_pod_rule *rule)
+                        struct model_pod_rule *rule)
 {
-    decode_selected(decoder, json, labels, rule);
+    decode_selected(decoder, json, rule);
     rule->namespaces = model_decode_strings(decoder, json, "namespaces", &rule->namespaces_count);
     rule->selects_namespaces = json_object_get(json, "namespaceSelector") != NULL;
     rule->namespace_selector = model_decode_selector(decoder, json, "namespaceSelector");
@@ -145,8 +108,7 @@ static void decode_terms(struct model_decoder *decoder, const json_t *affinity, 
     for (size_t i = 0; i < json_array_size(required); i++) {
         struct model_pod_rule *rule = &rules[workload->pod_rules_count++];
         *rule = (struct model_pod_rule){.kind = kind, .required = true};
-        decode_term(decoder, model_decode_item(decoder, required, i), &workload->template_labels,
-                    rule);
+        decode_term(decoder, model_decode_item(decoder, required, i), rule);
     }
     for (size_t i = 0; i < json_array_size(preferred); i++) {
         const json_t *item = model_decode_item(decoder, preferred, i);
@@ -154,8 +116,7 @@ static void decode_terms(struct model_decoder *decoder, const json_t *affinity, 
         *rule = (struct model_pod_rule){
             .kind = kind,
             .weight = (uint32_t)model_decode_integer(decoder, item, "weight", 1, 1, 100)};
-        decode_term(decoder, model_decode_object(decoder, item, "podAffinityTerm"),
-                    &workload->template_labels, rule);
+        decode_term(decoder, model_decode_object(decoder, item, "podAffinityTerm"), rule);
     }
 }
 
@@ -179,7 +140,7 @@ static void decode_spreads(struct model_decoder *decoder, const json_t *list,
             .honors_taints =
                 model_decode_choice(decoder, item, "nodeTaintsPolicy", policies, 0) == 1,
         };
-        decode_selected(decoder, item, &workload->template_labels, rule);
+        decode_selected(decoder, item, rule);
     }
 }
 

@@ -54,7 +54,7 @@ struct model_int_or_percent model_decode_int_or_percent(struct model_decoder *de
 /* Decodes an update strategy: type, maxSurge and maxUnavailable. */
 struct model_strategy model_decode_strategy(struct model_decoder *decoder, const json_t *strategy);
 
-/* Decodes affinity and topologySpreadConstraints. `template_labels` must already be set. */
+/* Decodes affinity and topologySpreadConstraints. */
 void model_decode_affinity(struct model_decoder *decoder, const json_t *pod_spec,
                            struct model_workload *workload);
 

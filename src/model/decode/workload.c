@@ -383,7 +383,9 @@ int model_workload_decode(struct bytes canonical, struct model_workload *ret_wor
         .template_hash = template_hash(template == root, template),
     };
     const struct model_deletion deletion = model_deletion_of_metadata(meta);
-    (void)model_admitted_is_mutated(root, &workload.template_hash);
+    workload.is_mutated = model_admitted_is_mutated(root, &workload.template_hash);
+    workload.has_manual_selector =
+        json_is_true(json_object_get(json_object_get(root, "spec"), "manualSelector"));
     workload.terminating = deletion.marked && (deletion.foreground || info->standalone);
     decode_pod(&decoder, template, model_claim_templates(root), &workload);
     if (info->decode != NULL)

@@ -39,32 +39,44 @@ static const enum distinction distinctions[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_JOB] = BY_UID,
 };
 
+const char *model_pod_shared_label(const struct model_kind_info *kind, const char *workload_name,
+                                   const struct model_pod_origin *origin, const char *key,
+                                   struct buf *text)
+{
+    char hash[MODEL_REVISION_HASH_BYTES], uid[MODEL_UID_TEXT_BYTES];
+    switch (distinctions[kind->kind]) {
+    case BY_NOTHING:
+        break;
+    case BY_REVISION_HASH:
+        if (strcmp(key, kind->revisions->revision_label) == 0)
+            buf_append_text(text, model_revision_hash(kind, origin->template_hash, hash));
+        break;
+    case BY_REVISION_NAME:
+        if (strcmp(key, kind->revisions->revision_label) == 0)
+            model_revision_name(kind, workload_name, origin->template_hash, text);
+        break;
+    case BY_UID:
+        if (strcmp(key, MODEL_LABEL_CONTROLLER_UID) == 0 ||
+            strcmp(key, MODEL_LABEL_CONTROLLER_UID_LEGACY) == 0)
+            buf_append_text(text, model_uid_format(origin->workload_uid, uid));
+        break;
+    }
+    return text->size_bytes > 0 ? buf_text(text) : NULL;
+}
+
 void model_pod_add_labels(const struct model_kind_info *kind, const json_t *workload,
                           const struct model_pod_origin *origin, json_t *labels)
 {
-    char hash[MODEL_REVISION_HASH_BYTES], uid[MODEL_UID_TEXT_BYTES];
-    buf_auto_t name = BUF_INIT;
-    if (model_admitted_is_mutated(workload, NULL))
+    const char *const keys[] = {MODEL_LABEL_CONTROLLER_UID, MODEL_LABEL_CONTROLLER_UID_LEGACY,
+                                kind->revisions != NULL ? kind->revisions->revision_label : NULL,
+                                NULL};
+    const char *name = field_text(workload, "metadata.name");
+    if (model_admitted_is_mutated(workload, NULL) || field_true(workload, "spec.manualSelector"))
         return;
-    switch (distinctions[kind->kind]) {
-    case BY_NOTHING:
-        return;
-    case BY_REVISION_HASH:
-        model_json_put(labels, kind->revisions->revision_label,
-                       json_string(model_revision_hash(kind, origin->template_hash, hash)));
-        return;
-    case BY_REVISION_NAME:
-        model_revision_name(kind, field_text(workload, "metadata.name"), origin->template_hash,
-                            &name);
-        model_json_put(labels, kind->revisions->revision_label, json_string(buf_text(&name)));
-        return;
-    case BY_UID:
-        if (field_true(workload, "spec.manualSelector"))
-            return;
-        (void)model_uid_format(origin->workload_uid, uid);
-        model_json_put(labels, MODEL_LABEL_CONTROLLER_UID, json_string(uid));
-        model_json_put(labels, MODEL_LABEL_CONTROLLER_UID_LEGACY, json_string(uid));
-        return;
+    for (const char *const *key = keys; *key != NULL; key++) {
+        buf_auto_t text = BUF_INIT;
+        if (model_pod_shared_label(kind, name, origin, *key, &text) != NULL)
+            model_json_put(labels, *key, json_string(buf_text(&text)));
     }
 }
 

@@ -3,214 +3,13 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
 
-/* Delay before notifying dependent workloads, to batch changes to several pods. */
-#define NOTIFY_DELAY_MS 5
-/* The work budget that comparing one rule with a node, a workload or a pod uses; see
- * RUN_BYTES_MAX. */
-#define COMPARISON_BYTES 2
+/* The ordinal of a new pod whose slot is not known. No real pod has it. */
+#define UNKNOWN_ORDINAL SLOTS_MAX
 
-/* ---- Which workloads a rule selects */
-
-/* Returns "default" for the key "deployments.apps/default/web". Cluster-scoped kinds have no
- * pods. */
-static struct bytes namespace_of(const struct control_workload *workload)
-{
-    const char *begin = strchr(workload->key, '/');
-    const char *end = begin != NULL ? strchr(begin + 1, '/') : NULL;
-    if (end == NULL)
-        return (struct bytes){.data = NULL};
-    return (struct bytes){(const uint8_t *)begin + 1, (size_t)(end - begin) - 1};
-}
-
-static bool is_same(struct bytes a, struct bytes b)
-{
-    return a.size_bytes == b.size_bytes && memcmp(a.data, b.data, a.size_bytes) == 0;
-}
-
-/* Matches workloads against one rule. The last namespace's result is cached, because workloads are
- * sorted by namespace. */
-struct counter {
-    const struct control_view *view;
-    const struct model_pod_rule *rule;
-    struct bytes own_namespace, last_namespace;
-    bool last_counts;
-};
-
-static struct counter counter_of(const struct control_view *view, const struct model_pod_rule *rule,
-                                 const struct control_workload *owner)
-{
-    return (struct counter){.view = view, .rule = rule, .own_namespace = namespace_of(owner)};
-}
-
-static bool selects_namespace(const struct counter *counter, struct bytes name)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX], text[MODEL_NAMESPACE_CHARS_MAX + 1] = "";
-    struct model_key namespace_key;
-    if (name.size_bytes > MODEL_NAMESPACE_CHARS_MAX)
-        return false;
-    memcpy(text, name.data, name.size_bytes);
-    const struct store_object *object =
-        model_key_set(&namespace_key, MODEL_KIND_NAMESPACE, NULL, text)
-            ? store_object(counter->view->store, model_key_format(&namespace_key, key))
-            : NULL;
-    if (object != NULL)
-        return model_selector_matches_object(&counter->rule->namespace_selector, object->body);
-    /* Without a Namespace object, match only the label that every namespace has. */
-    const struct model_pair own = {"kubernetes.io/metadata.name", text};
-    return model_selector_matches(&counter->rule->namespace_selector,
-                                  &(struct model_pairs){.items = &own, .count = 1});
-}
-
-static bool matches_namespace(const struct counter *counter, struct bytes name)
-{
-    const struct model_pod_rule *rule = counter->rule;
-    for (size_t i = 0; i < rule->namespaces_count; i++)
-        if (is_same(bytes_of_string(rule->namespaces[i]), name))
-            return true;
-    if (rule->selects_namespaces)
-        return selects_namespace(counter, name);
-    return rule->namespaces_count == 0 && is_same(counter->own_namespace, name);
-}
-
-static bool counts(struct counter *counter, const struct control_workload *other)
-{
-    struct bytes name = namespace_of(other);
-    if (counter->rule->counts_none || name.data == NULL ||
-        !model_selector_matches(&counter->rule->selector, &other->labels))
-        return false;
-    if (counter->last_namespace.data == NULL || !is_same(counter->last_namespace, name)) {
-        counter->last_namespace = name;
-        counter->last_counts = matches_namespace(counter, name);
-    }
-    return counter->last_counts;
-}
-
-static bool is_hard(const struct model_pod_rule *rule, enum model_pod_rule_kind kind)
-{
-    return rule->required && rule->kind == kind;
-}
-
-/* ---- Assignments */
-
-struct visit {
-    const struct control_workload *workload; /* The workload being placed. */
-    const struct affinity_rule *rule;
-    bool is_workload; /* The visited assignments belong to `workload`. */
-    store_assignment_brief_visit visit;
-    void *context;
-    bool stopped;
-    size_t comparisons_count;
-};
-
-/* Visits the assignment if the rule counts its pod. Terminating pods count only for
- * anti-affinity. */
-static bool visit_assignment(void *context, const struct store_assignment_brief *assignment)
-{
-    struct visit *visit = context;
-    const struct model_pod_rule *rule = visit->rule->rule;
-    const struct pod_info pod_info = pod_info_of(assignment);
-    visit->comparisons_count++;
-    bool is_same_template =
-        visit->is_workload && assignment->template_hash == visit->workload->template_hash;
-    if (pod_info_is_finished(&pod_info) ||
-        (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING &&
-         rule->kind != MODEL_RULE_ANTI_AFFINITY) ||
-        (rule->same_template && !is_same_template) || (rule->other_templates && is_same_template))
-        return true;
-    visit->stopped = !visit->visit(visit->context, assignment);
-    return !visit->stopped;
-}
-
-size_t affinity_each_assignment(const struct control *control, const struct control_view *view,
-                                const struct control_workload *workload,
-                                const struct affinity_rule *rule,
-                                store_assignment_brief_visit visit, void *context)
-{
-    struct visit each = {.workload = workload, .rule = rule, .visit = visit, .context = context};
-    /* The rule belongs to another workload, so count that workload's pods. */
-    if (rule->owner != workload) {
-        store_each_assignment_brief_of(view->store, rule->owner->uid, visit_assignment, &each);
-        return each.comparisons_count;
-    }
-    struct counter counter = counter_of(view, rule->rule, workload);
-    const struct control_workload *other = workloads_first(control);
-    for (; other != NULL && !each.stopped; other = workloads_after(other)) {
-        each.is_workload = other == workload;
-        each.comparisons_count++;
-        if (counts(&counter, other))
-            store_each_assignment_brief_of(view->store, other->uid, visit_assignment, &each);
-    }
-    return each.comparisons_count;
-}
-
-struct tally {
-    const struct control_view *view;
-    struct place_topology *topology;
-};
-
-static bool count_pod(void *context, const struct store_assignment_brief *assignment)
-{
-    const struct tally *tally = context;
-    const struct control_member *member = member_of(tally->view, assignment->node);
-    if (member != NULL)
-        place_topology_add_pod(tally->topology, (size_t)(member - tally->view->members));
-    return true;
-}
-
-struct omission {
-    const struct control_view *view;
-    struct affinity *affinity;
-    size_t rule;
-};
-
-/* Removes an assignment from the counts. It may not be in them, if it was created after the rules
- * were evaluated. */
-static bool leave_out(void *context, const struct store_assignment_brief *assignment)
-{
-    const struct omission *omission = context;
-    struct affinity *affinity = omission->affinity;
-    struct place_topology *topology = &affinity->rules[omission->rule].topology;
-    const struct control_member *member = member_of(omission->view, assignment->node);
-    size_t place = member != NULL ? (size_t)(member - omission->view->members) : 0;
-    if (member == NULL || !place_topology_remove_pod(topology, place))
-        return true;
-    MEM_GROW(affinity->excluded, affinity->excluded_count, affinity->excluded_capacity);
-    affinity->excluded[affinity->excluded_count++] =
-        (struct affinity_pod){.rule = omission->rule, .member = place};
-    return true;
-}
-
-void affinity_exclude_slot(const struct control_view *view, const struct control_workload *workload,
-                           uint32_t ordinal, struct affinity *affinity)
-{
-    struct wire_slot slot = workload_slot(workload, ordinal);
-    ASSERT(affinity->excluded_count == 0);
-    for (size_t i = 0; i < affinity->count; i++) {
-        const struct affinity_rule *rule = &affinity->rules[i];
-        struct omission omission = {.view = view, .affinity = affinity, .rule = i};
-        struct visit each = {.workload = workload,
-                             .rule = rule,
-                             .is_workload = true,
-                             .visit = leave_out,
-                             .context = &omission};
-        if (rule->counts_itself && rule->rule->kind != MODEL_RULE_ANTI_AFFINITY)
-            store_each_assignment_brief_of_slot(view->store, &slot, visit_assignment, &each);
-    }
-}
-
-void affinity_restore(struct affinity *affinity)
-{
-    while (affinity->excluded_count > 0) {
-        const struct affinity_pod *pod = &affinity->excluded[--affinity->excluded_count];
-        place_topology_add_pod(&affinity->rules[pod->rule].topology, pod->member);
-    }
-}
-
-/* ---- The rules that affect a workload */
+/* ---- Counting pods */
 
 /* Returns true if the node's domain takes part in a spread constraint (nodeAffinityPolicy,
  * nodeTaintsPolicy). */
@@ -221,65 +20,290 @@ static bool is_spread_domain(const struct model_pod_rule *rule, const struct mod
            !(rule->honors_taints && place_is_tainted(spec, member));
 }
 
-static void add_rule(const struct control *control, const struct control_view *view,
-                     const struct control_workload *workload, const struct model_workload *spec,
-                     const struct affinity_rule *rule, struct affinity *affinity)
+static struct affinity_rule *add_rule(const struct control_view *view,
+                                      const struct model_pod_rule *rule, struct affinity *affinity)
 {
     MEM_GROW(affinity->rules, affinity->count, affinity->capacity);
     struct affinity_rule *added = &affinity->rules[affinity->count++];
-    *added = *rule;
+    *added = (struct affinity_rule){.rule = rule};
     place_topology_init(&added->topology, view->members_count);
     for (size_t i = 0; i < view->members_count; i++)
-        place_topology_add_node(&added->topology, view->members[i].record, rule->rule->topology_key,
-                                rule->rule->kind == MODEL_RULE_SPREAD &&
-                                    is_spread_domain(rule->rule, spec, view->members[i].record));
-    struct tally tally = {.view = view, .topology = &added->topology};
-    size_t count = affinity_each_assignment(control, view, workload, added, count_pod, &tally);
-    affinity->cost_bytes += COMPARISON_BYTES * (view->members_count + count);
+        place_topology_add_node(
+            &added->topology, view->members[i].record, rule->topology_key,
+            rule->kind == MODEL_RULE_SPREAD &&
+                is_spread_domain(rule, affinity->pod.spec, view->members[i].record));
+    affinity->cost_bytes += COMPARISON_BYTES * view->members_count;
+    return added;
 }
 
-static void find_rules(const struct control *control, const struct control_view *view,
-                       const struct control_workload *workload, const struct model_workload *spec,
-                       bool apart_only, struct affinity *ret_affinity)
+/* A visit of the pods of `workload`. */
+struct census {
+    const struct control_view *view;
+    struct affinity *affinity;
+    const struct control_workload *workload;
+    struct affinity_rule *rule; /* NULL while the rules are those of the visited pods. */
+    struct rule_scope scope;
+    struct pod_traits pod; /* The visited pod. */
+    struct affinity_match match;
+};
+
+/* Sets `pod` and `match`. Returns false if no rule counts the pod. */
+static bool census_take(struct census *census, const struct store_assignment_brief *assignment)
 {
-    const struct control_workload *other = NULL;
-    *ret_affinity = (struct affinity){.rules = NULL};
-    for (size_t i = 0; i < spec->pod_rules_count; i++) {
+    const struct control_member *member = member_of(census->view, assignment->node);
+    census->affinity->cost_bytes += COMPARISON_BYTES;
+    census->match.pod = pod_info_of(assignment);
+    if (member == NULL || pod_info_is_finished(&census->match.pod))
+        return false;
+    census->match.member = (size_t)(member - census->view->members);
+    census->pod = pod_traits_of(census->affinity->control, census->workload, assignment);
+    return true;
+}
+
+/* Terminating pods count only for anti-affinity. */
+static bool census_selects(struct census *census, const struct store_assignment_brief *assignment)
+{
+    const struct model_pod_rule *rule = census->rule->rule;
+    return (assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING ||
+            rule->kind == MODEL_RULE_ANTI_AFFINITY) &&
+           census_take(census, assignment) &&
+           model_rule_selects(rule, &census->affinity->pod.admitted, &census->pod.labels);
+}
+
+/* Counts the visited pod in `counts`, because the `rule` of `owner` selects `selected`. */
+static void census_add(struct census *census, struct affinity_rule *counts,
+                       const struct model_pod_rule *rule, const struct pod_traits *owner,
+                       const struct pod_traits *selected)
+{
+    place_topology_add_pod(&counts->topology, census->match.member);
+    if (!rule->required || rule->kind == MODEL_RULE_SPREAD)
+        return;
+    census->match.is_original = census->pod.profile != NULL &&
+                                (selected->workload->profiles.relabeled == 0 ||
+                                 model_rule_selects(rule, &owner->admitted, &selected->admitted));
+    MEM_GROW(counts->matches, counts->matches_count, counts->matches_capacity);
+    counts->matches[counts->matches_count++] = census->match;
+}
+
+static bool count_selected(void *context, const struct store_assignment_brief *assignment)
+{
+    struct census *census = context;
+    if (census_selects(census, assignment))
+        census_add(census, census->rule, census->rule->rule, &census->affinity->pod, &census->pod);
+    return true;
+}
+
+/* Decides whether one of the pod's own rules selects that pod, and its planned siblings. */
+static void match_own_pods(const struct control_view *view, const struct pod_traits *pod,
+                           struct affinity_rule *rule)
+{
+    struct model_pod_labels sibling = pod->labels;
+    const bool is_in_scope = rule_scope_includes(
+        &(struct rule_scope){view, rule->rule, .owner = pod->workload}, pod->workload);
+    sibling.ordinal = UNKNOWN_ORDINAL + 1;
+    rule->counts_itself =
+        is_in_scope && model_rule_selects(rule->rule, &pod->admitted, &pod->labels);
+    rule->counts_siblings = is_in_scope && model_rule_selects(rule->rule, &pod->admitted, &sibling);
+}
+
+static void add_own_rule(const struct control_view *view, const struct model_pod_rule *rule,
+                         struct affinity *affinity)
+{
+    const struct pod_traits *pod = &affinity->pod;
+    struct census census = {view, affinity, .rule = add_rule(view, rule, affinity),
+                            .scope = {view, rule, .owner = pod->workload}};
+    affinity->reads_slot |= model_rule_reads_slot(rule, &pod->admitted);
+    match_own_pods(view, pod, census.rule);
+    for (census.workload = workloads_first(affinity->control); census.workload != NULL;
+         census.workload = workloads_after(census.workload)) {
+        affinity->cost_bytes += COMPARISON_BYTES;
+        if (profiles_may_match(census.workload, rule, &pod->admitted) &&
+            rule_scope_includes(&census.scope, census.workload))
+            store_each_assignment_brief_of(view->store, census.workload->uid, count_selected,
+                                           &census);
+    }
+    for (size_t i = 0; i < affinity->planned_count && census.rule->counts_siblings; i++)
+        place_topology_add_pod(&census.rule->topology, affinity->planned[i]);
+}
+
+static struct affinity_rule *foreign_rule_for(const struct control_view *view,
+                                              const struct model_pod_rule *rule,
+                                              struct affinity *affinity)
+{
+    for (size_t i = affinity->count; i > 0 && affinity->rules[i - 1].is_foreign; i--)
+        if (strcmp(affinity->rules[i - 1].rule->topology_key, rule->topology_key) == 0)
+            return &affinity->rules[i - 1];
+    struct affinity_rule *added = add_rule(view, rule, affinity);
+    added->is_foreign = true;
+    return added;
+}
+
+static bool count_repelling(void *context, const struct store_assignment_brief *assignment)
+{
+    struct census *census = context;
+    struct affinity *affinity = census->affinity;
+    const struct model_workload *spec = census_take(census, assignment) ? census->pod.spec : NULL;
+    for (size_t i = 0; spec != NULL && i < spec->pod_rules_count; i++) {
         const struct model_pod_rule *rule = &spec->pod_rules[i];
-        if (apart_only && !is_hard(rule, MODEL_RULE_ANTI_AFFINITY))
+        affinity->cost_bytes += COMPARISON_BYTES;
+        if (!rule_repels(rule))
             continue;
-        struct counter counter = counter_of(view, rule, workload);
-        const struct affinity_rule own = {
-            .rule = rule, .owner = workload, .counts_itself = counts(&counter, workload)};
-        add_rule(control, view, workload, spec, &own, ret_affinity);
+        affinity->reads_slot |= model_rule_reads_slot(rule, &affinity->pod.admitted);
+        if (census->scope.rule != rule)
+            census->scope = (struct rule_scope){census->view, rule, .owner = census->workload};
+        if (model_rule_selects(rule, &census->pod.admitted, &affinity->pod.labels) &&
+            rule_scope_includes(&census->scope, affinity->pod.workload))
+            census_add(census, foreign_rule_for(census->view, rule, affinity), rule, &census->pod,
+                       &affinity->pod);
     }
-    TAILQ_FOREACH (other, &control->with_rules, with_rules) {
-        for (size_t i = 0; i < other->spec->pod_rules_count && other != workload; i++) {
-            const struct model_pod_rule *rule = &other->spec->pod_rules[i];
-            struct counter counter = counter_of(view, rule, other);
-            ret_affinity->cost_bytes += COMPARISON_BYTES;
-            if (is_hard(rule, MODEL_RULE_ANTI_AFFINITY) && counts(&counter, workload))
-                add_rule(control, view, workload, spec,
-                         &(struct affinity_rule){.rule = rule, .owner = other}, ret_affinity);
-        }
+    return true;
+}
+
+static void add_foreign_rules(const struct control_view *view, struct affinity *affinity)
+{
+    const struct pod_traits *pod = &affinity->pod;
+    struct census census = {view, affinity, .rule = NULL};
+    /* `affinity_may_select` knows only the labels of profiles and of the current template. */
+    const bool is_known = pod->profile != NULL ||
+                          (pod->spec == pod->workload->spec && affinity->labels_memory == NULL);
+    TAILQ_FOREACH (census.workload, &affinity->control->with_rules, with_rules) {
+        affinity->cost_bytes += COMPARISON_BYTES * (1 + census.workload->profiles.count);
+        if (!is_known || affinity_may_select(view, census.workload, pod->workload, true))
+            store_each_assignment_brief_of(view->store, census.workload->uid, count_repelling,
+                                           &census);
     }
+}
+
+struct pod_traits affinity_new_pod(const struct control_workload *workload,
+                                   const struct model_workload *spec, uint32_t ordinal)
+{
+    const struct model_pod_labels labels = model_pod_labels_of(spec, workload->uid, ordinal);
+    return (struct pod_traits){
+        .workload = workload, .spec = spec, .admitted = labels, .labels = labels};
+}
+
+void affinity_find_pod(const struct control *control, const struct control_view *view,
+                       const struct pod_traits *pod, bool is_apart_only,
+                       struct affinity *ret_affinity)
+{
+    *ret_affinity = (struct affinity){.control = control, .pod = *pod};
+    for (size_t i = 0; pod->spec != NULL && i < pod->spec->pod_rules_count; i++)
+        if (!is_apart_only || rule_repels(&pod->spec->pod_rules[i]))
+            add_own_rule(view, &pod->spec->pod_rules[i], ret_affinity);
+    add_foreign_rules(view, ret_affinity);
 }
 
 void affinity_find(const struct control *control, const struct control_view *view,
                    const struct control_workload *workload, const struct model_workload *spec,
                    struct affinity *ret_affinity)
 {
-    find_rules(control, view, workload, spec, false, ret_affinity);
+    const struct pod_traits pod = affinity_new_pod(workload, spec, UNKNOWN_ORDINAL);
+    affinity_find_pod(control, view, &pod, false, ret_affinity);
+}
+
+static void affinity_rule_fini(struct affinity_rule *rule)
+{
+    place_topology_fini(&rule->topology);
+    mem_free(rule->matches);
 }
 
 void affinity_fini(struct affinity *affinity)
 {
     for (size_t i = 0; i < affinity->count; i++)
-        place_topology_fini(&affinity->rules[i].topology);
+        affinity_rule_fini(&affinity->rules[i]);
+    model_labels_free(affinity->labels_memory);
     mem_free(affinity->rules);
     mem_free(affinity->excluded);
+    mem_free(affinity->planned);
     *affinity = (struct affinity){.rules = NULL};
 }
+
+/* ---- The pod of one slot */
+
+/* Gives the pod the labels of the slot's next pod, which webhooks may have changed. */
+static void take_slot_labels(const struct control_view *view, uint32_t ordinal,
+                             struct affinity *affinity)
+{
+    struct pod_traits *pod = &affinity->pod;
+    struct admission_record record;
+    model_labels_free(affinity->labels_memory);
+    affinity->labels_memory = NULL;
+    *pod = affinity_new_pod(pod->workload, pod->spec, ordinal);
+    if (!admission_is_required(pod->workload) ||
+        !admission_find_fresh(affinity->control, view->store, pod->workload, ordinal,
+                              pod->spec->template_hash, &record) ||
+        record.mutation == 0)
+        return;
+    const struct bytes template = model_admitted_template(record.workload);
+    affinity->cost_bytes += template.size_bytes;
+    pod->admitted = pod->labels =
+        (struct model_pod_labels){.pairs = model_labels_decode(template, &affinity->labels_memory)};
+}
+
+/* Counts again for the rules whose matches depend on the labels of the pod. */
+static void recount_for_slot(const struct control_view *view, uint32_t ordinal,
+                             struct affinity *affinity)
+{
+    take_slot_labels(view, ordinal, affinity);
+    while (affinity->count > 0 && affinity->rules[affinity->count - 1].is_foreign)
+        affinity_rule_fini(&affinity->rules[--affinity->count]);
+    for (size_t i = 0; i < affinity->count; i++) {
+        const struct model_pod_rule *rule = affinity->rules[i].rule;
+        match_own_pods(view, &affinity->pod, &affinity->rules[i]);
+        if (rule->match_keys_count + rule->mismatch_keys_count == 0)
+            continue;
+        add_own_rule(view, rule, affinity);
+        affinity_rule_fini(&affinity->rules[i]);
+        affinity->rules[i] = affinity->rules[--affinity->count];
+    }
+    add_foreign_rules(view, affinity);
+}
+
+/* Removes an assignment from the counts. It may not be in them, if it was created after the rules
+ * were evaluated. */
+static bool leave_out(void *context, const struct store_assignment_brief *assignment)
+{
+    struct census *census = context;
+    struct affinity *affinity = census->affinity;
+    if (!census_selects(census, assignment) ||
+        !place_topology_remove_pod(&census->rule->topology, census->match.member))
+        return true;
+    MEM_GROW(affinity->excluded, affinity->excluded_count, affinity->excluded_capacity);
+    affinity->excluded[affinity->excluded_count++] = (struct affinity_pod){
+        .rule = (size_t)(census->rule - affinity->rules), .member = census->match.member};
+    return true;
+}
+
+size_t affinity_exclude_slot(const struct control_view *view,
+                             const struct control_workload *workload, uint32_t ordinal,
+                             struct affinity *affinity)
+{
+    const struct wire_slot slot = workload_slot(workload, ordinal);
+    const size_t before_bytes = affinity->cost_bytes;
+    ASSERT(affinity->excluded_count == 0);
+    if (affinity->reads_slot ||
+        (affinity->control != NULL && admission_is_required(workload) &&
+         (affinity->count > 0 || !TAILQ_EMPTY(&affinity->control->with_rules))))
+        recount_for_slot(view, ordinal, affinity);
+    for (size_t i = 0; i < affinity->count; i++) {
+        struct census census = {view, affinity, workload, .rule = &affinity->rules[i]};
+        if (census.rule->counts_itself && census.rule->rule->kind != MODEL_RULE_ANTI_AFFINITY)
+            store_each_assignment_brief_of_slot(view->store, &slot, leave_out, &census);
+    }
+    const size_t cost_bytes = affinity->cost_bytes - before_bytes;
+    affinity->cost_bytes = before_bytes;
+    return cost_bytes;
+}
+
+void affinity_restore(struct affinity *affinity)
+{
+    while (affinity->excluded_count > 0) {
+        const struct affinity_pod *pod = &affinity->excluded[--affinity->excluded_count];
+        place_topology_add_pod(&affinity->rules[pod->rule].topology, pod->member);
+    }
+}
+
+/* ---- Verdicts */
 
 /* Returns the first rule that excludes `member`, or NULL. */
 static const struct affinity_rule *find_excluding_rule(const struct affinity *affinity,
@@ -317,125 +341,31 @@ int64_t affinity_points(const struct affinity *affinity, size_t member)
 
 void affinity_add(struct affinity *affinity, size_t member)
 {
+    if (affinity->count == 0)
+        return;
+    MEM_GROW(affinity->planned, affinity->planned_count, affinity->planned_capacity);
+    affinity->planned[affinity->planned_count++] = member;
     for (size_t i = 0; i < affinity->count; i++)
-        if (affinity->rules[i].counts_itself)
+        if (affinity->rules[i].counts_siblings)
             place_topology_add_pod(&affinity->rules[i].topology, member);
 }
 
-static bool has_rule_about(const struct control_view *view, const struct control_workload *workload,
-                           const struct control_workload *other, bool apart_only)
-{
-    for (size_t i = 0; i < workload->spec->pod_rules_count; i++) {
-        const struct model_pod_rule *rule = &workload->spec->pod_rules[i];
-        struct counter counter = counter_of(view, rule, workload);
-        if (rule->required && (!apart_only || rule->kind == MODEL_RULE_ANTI_AFFINITY) &&
-            counts(&counter, other))
-            return true;
-    }
-    return false;
-}
-
-bool affinity_applies(const struct control *control, const struct control_view *view,
-                      const struct control_workload *workload)
-{
-    const struct control_workload *other = NULL;
-    if (workload->has_rules)
-        return true;
-    TAILQ_FOREACH (other, &control->with_rules, with_rules)
-        if (has_rule_about(view, other, workload, true))
-            return true;
-    return false;
-}
-
 bool affinity_forbids(struct control *control, const struct control_view *view,
-                      const struct control_workload *workload, const struct model_workload *spec,
-                      char ret_reason[static PLACE_REASON_BYTES])
+                      struct control_workload *workload, const struct model_workload *spec,
+                      uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
 {
-    struct affinity affinity;
     const struct control_member *self = member_of(view, control->config.node);
-    size_t member = (size_t)(self - view->members);
-    bool forbid = false;
-    if (self == NULL)
+    const struct pod_traits pod = affinity_new_pod(workload, spec, ordinal);
+    struct affinity affinity;
+    uint64_t relabeled = 0;
+    if (self == NULL || (TAILQ_EMPTY(&control->with_rules) && !spec_has_required_rule(spec)))
         return false;
-    find_rules(control, view, workload, spec, true, &affinity);
+    /* This node may just have taken another slot, whose pod is unlike the current template. */
+    if (spec != workload->spec || spec->is_mutated)
+        (void)profiles_update(control, view, workload, &relabeled);
+    affinity_find_pod(control, view, &pod, true, &affinity);
     control->run_bytes += affinity.cost_bytes;
-    for (size_t i = 0; i < affinity.count && !forbid; i++) {
-        struct affinity_rule *rule = &affinity.rules[i];
-        forbid = !place_rule_allows(rule->rule, &rule->topology, rule->counts_itself, member);
-        if (forbid)
-            place_rule_explain(rule->rule, &rule->topology, member, ret_reason);
-    }
+    const bool forbids = affinity_explain(&affinity, (size_t)(self - view->members), ret_reason);
     affinity_fini(&affinity);
-    return forbid;
-}
-
-/* ---- Notifying dependent workloads */
-
-void affinity_notify_dependents(const struct reconcile_context *ctx,
-                                const struct control_workload *workload)
-{
-    struct control *control = ctx->control;
-    boot_ms_t at_boot_ms = ctx->view->now.boot_ms + NOTIFY_DELAY_MS;
-    struct control_workload *other = NULL;
-    TAILQ_FOREACH (other, &control->with_rules, with_rules)
-        if (other != workload && has_rule_about(ctx->view, other, workload, false))
-            workload_schedule(control, other, at_boot_ms);
-    if (!workload->has_rules)
-        return;
-    for (other = workloads_first(control); other != NULL; other = workloads_after(other))
-        if (other != workload && has_rule_about(ctx->view, workload, other, true))
-            workload_schedule(control, other, at_boot_ms);
-}
-
-/* ---- Data kept from a spec */
-
-/* Copies the pairs and their strings into one allocation. */
-static struct model_pairs copy_pairs(const struct model_pairs *pairs)
-{
-    size_t size_bytes = pairs->count * sizeof(struct model_pair);
-    for (size_t i = 0; i < pairs->count; i++)
-        size_bytes += strlen(pairs->items[i].key) + strlen(pairs->items[i].value) + 2;
-    if (pairs->count == 0)
-        return (struct model_pairs){.items = NULL};
-    struct model_pair *items = mem_alloc(1, size_bytes);
-    char *text = (char *)(items + pairs->count);
-    for (size_t i = 0; i < pairs->count; i++) {
-        size_t key_bytes = strlen(pairs->items[i].key) + 1;
-        size_t value_bytes = strlen(pairs->items[i].value) + 1;
-        items[i].key = memcpy(text, pairs->items[i].key, key_bytes);
-        items[i].value = memcpy(text + key_bytes, pairs->items[i].value, value_bytes);
-        text += key_bytes + value_bytes;
-    }
-    return (struct model_pairs){.items = items, .count = pairs->count};
-}
-
-void affinity_free_labels(struct control_workload *workload)
-{
-    void *labels = NULL;
-    memcpy(&labels, &workload->labels.items, sizeof(labels));
-    mem_free(labels);
-    workload->labels = (struct model_pairs){.items = NULL};
-}
-
-static bool has_hard_rule(const struct model_workload *spec)
-{
-    for (size_t i = 0; spec != NULL && i < spec->pod_rules_count; i++)
-        if (spec->pod_rules[i].required)
-            return true;
-    return false;
-}
-
-void affinity_note_spec(struct control *control, struct control_workload *workload,
-                        const struct model_workload *spec)
-{
-    bool has_rules = has_hard_rule(spec);
-    if (has_rules && !workload->has_rules)
-        TAILQ_INSERT_TAIL(&control->with_rules, workload, with_rules);
-    else if (!has_rules && workload->has_rules)
-        TAILQ_REMOVE(&control->with_rules, workload, with_rules);
-    workload->has_rules = has_rules;
-    if (spec == NULL)
-        return; /* Keep the labels, because pods may still be running. */
-    affinity_free_labels(workload);
-    workload->labels = copy_pairs(&spec->template_labels);
+    return forbids;
 }

@@ -130,7 +130,8 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
     preferences.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
     preferences.decline_expiry_boot_ms = decliners.first_until_boot_ms;
     preferences.rejections_count = decliners.rejections_count;
-    affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
+    ctx->control->run_bytes +=
+        affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
     for (size_t i = 0; i < candidates->count; i++) {
         const struct control_member *member = &ctx->view->members[candidates->members[i]];
         char reason[PLACE_REASON_BYTES];

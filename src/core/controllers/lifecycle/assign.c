@@ -75,9 +75,8 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
 /* Returns 0 if the pod may run here, given enough resources. Otherwise returns how long to decline
  * it, with a reason. The other inter-pod rules are left to the preference list, because a proposer
  * knows of its own offers. */
-static uint32_t objection_ms(const struct reconcile_context *ctx,
-                             const struct control_workload *workload,
-                             const struct model_workload *spec, uint32_t ordinal,
+static uint32_t objection_ms(const struct reconcile_context *ctx, struct control_workload *workload,
+                             const struct model_workload *spec, uint32_t ordinal, bool preempts,
                              char ret_reason[static PLACE_REASON_BYTES])
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
@@ -90,7 +89,8 @@ static uint32_t objection_ms(const struct reconcile_context *ctx,
     volume_constraints(ctx->view, spec, ordinal, &place);
     ctx->control->run_bytes += place.read_bytes;
     if (!volumes_allow(&place, self->record, ret_reason) ||
-        affinity_forbids(ctx->control, ctx->view, workload, spec, ret_reason))
+        (!preempts &&
+         affinity_forbids(ctx->control, ctx->view, workload, spec, ordinal, ret_reason)))
         return SHORT_HOLD_MS;
     MEM_AUTO struct external_claim *claims =
         place.drivers_count > 0 ? externals_list(ctx->view, spec, ordinal, &count) : NULL;
@@ -206,7 +206,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         workload_schedule(control, workload, ctx->view->now.boot_ms + NAME_RETRY_MS);
         return false;
     }
-    const uint32_t hold_ms = objection_ms(ctx, workload, spec, ordinal, reason);
+    const uint32_t hold_ms = objection_ms(ctx, workload, spec, ordinal, options->preempts, reason);
     const bool may_run = hold_ms == 0;
     const bool fits =
         may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);
@@ -239,10 +239,7 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
 {
     struct admission_record record;
     version_auto_t version = {.spec = NULL}, admitted = {.spec = NULL};
-    const bool is_stored = template_hash == workload->template_hash
-                               ? version_current(ctx->view, workload, &version)
-                               : version_newest_of(ctx->view, workload, 0, template_hash, &version);
-    return is_stored &&
+    return version_of_template(ctx->view, workload, template_hash, &version) &&
            admission_allows_pod(ctx, workload, &version, ordinal, &record, &admitted) &&
            assign(ctx, workload, admitted.spec != NULL ? &admitted : &version, &record, ordinal,
                   options);

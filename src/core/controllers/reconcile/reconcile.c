@@ -259,6 +259,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     workload->settled = workload->pending != NULL; /* Its workload looks after it. */
     ctx->control->reconciles_count++;
     workload_refresh(ctx, workload);
+    affinity_refresh(ctx, workload);
     note_healing(ctx, workload);
     unreachable_reconcile(ctx, workload);
     mirrors_reconcile(ctx, workload);

@@ -101,7 +101,8 @@ static void survey_workload(const struct object_view *view, const struct model_s
                             const struct control_workload *workload, struct survey *survey)
 {
     struct model_key key;
-    if (workload->deleted || !model_pairs_contain(&workload->labels, &service->selector) ||
+    if (workload->deleted || workload->is_mirror ||
+        !model_pairs_contain(&workload->labels, &service->selector) ||
         !model_key_parse(workload->key, &key) ||
         strcmp(key.namespace_name, service->namespace_name) != 0)
         return;

@@ -4,8 +4,9 @@
  * outdated, so another node takes its slot before it stops (scheduling/placement.c). If no node
  * can, a pod that violates anti-affinity stops anyway, and any other pod stays.
  *
- * Later changes, such as to node labels, move nothing ("IgnoredDuringExecution"). An assignment
- * records a hash of its node's labels, and a violation counts only while those are unchanged. */
+ * Later changes, such as to the labels of nodes or pods, move nothing ("IgnoredDuringExecution").
+ * An assignment records a hash of its node's labels, and a violation counts only while those are
+ * unchanged. */
 #include <string.h>
 
 #include "control_internal.h"
@@ -29,11 +30,9 @@ enum violation {
 
 struct check {
     const struct reconcile_context *ctx;
-    const struct control_workload *workload;
-    const struct affinity_rule *rule;
+    struct affinity_rule *rule;
     const struct pod_info *own;
     size_t member; /* This node's index in the view. */
-    bool found;
 };
 
 /* Returns true if `a` counts as older than `b`. A started pod precedes one that has not started.
@@ -57,47 +56,41 @@ static bool is_of_slot(const struct check *check, const struct wire_assignment *
                            memcmp(own->slot.workload_uid, assignment->slot.workload_uid, 16) == 0);
 }
 
-/* Returns true if the pod runs its current template and its node's labels have not changed since it
- * was placed. */
-static bool is_settled_there(const struct check *check, const struct wire_assignment *assignment,
-                             const struct control_member *member)
+/* Returns true if the local pod must leave because of this pod, or should join it. */
+static bool takes_precedence(const struct check *check, const struct affinity_match *match)
 {
-    const struct control_workload *other =
-        workload_find(check->ctx->control, assignment->slot.workload_uid);
-    return assignment->labels_hash == node_labels_hash(member->record) && other != NULL &&
-           assignment->template_hash == other->template_hash;
-}
-
-static bool find_older(void *context, const struct store_assignment_brief *brief)
-{
-    struct check *check = context;
     const struct control_view *view = check->ctx->view;
     const struct place_topology *topology = &check->rule->topology;
-    const struct pod_info other = pod_info_of(brief);
-    const struct control_member *member = member_of(view, brief->node);
-    if (member == NULL || memcmp(brief->pod_uid, check->own->pod_uid, 16) == 0 ||
-        other.state == WIRE_ASSIGNMENT_STATE_STOPPING)
-        return true;
-    size_t place = (size_t)(member - view->members);
-    bool together = topology->domains[place] == topology->domains[check->member];
-    bool has_peers = check->rule->counts_itself && place_topology_count(topology, place) > 1;
+    const struct pod_info *other = &match->pod;
+    bool together = topology->domains[match->member] == topology->domains[check->member];
+    bool has_peers =
+        check->rule->counts_itself && place_topology_count(topology, match->member) > 1;
     bool clashes = check->rule->rule->kind == MODEL_RULE_ANTI_AFFINITY;
-    if (together != clashes || topology->domains[place] == PLACE_NO_DOMAIN ||
-        (!is_older(&other, check->own) && (clashes || !has_peers)))
-        return true;
+    if (!match->is_original || together != clashes ||
+        topology->domains[match->member] == PLACE_NO_DOMAIN ||
+        (!is_older(other, check->own) && (clashes || !has_peers)))
+        return false;
+    if (other->node == check->own->node &&
+        pod_find(check->ctx->control, check->own->pod_uid)->preempts)
+        return false; /* The local pod waits until this one has been preempted. */
     const struct wire_assignment *assignment =
-        store_assignment(view->store, brief->node, brief->pod_uid);
-    check->found = assignment != NULL && !is_of_slot(check, assignment) &&
-                   is_settled_there(check, assignment, member);
-    return !check->found;
+        store_assignment(view->store, other->node, other->pod_uid);
+    if (assignment == NULL || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        is_of_slot(check, assignment) ||
+        assignment->labels_hash != node_labels_hash(view->members[match->member].record))
+        return false;
+    /* A pod that a rollout is about to replace is not worth joining. */
+    const struct control_workload *workload =
+        workload_find(check->ctx->control, assignment->slot.workload_uid);
+    return clashes || (workload != NULL && other->template_hash == workload->template_hash);
 }
 
-static bool has_older(struct check *check)
+static bool has_older(const struct check *check)
 {
-    check->found = false;
-    affinity_each_assignment(check->ctx->control, check->ctx->view, check->workload, check->rule,
-                             find_older, check);
-    return check->found;
+    for (size_t i = 0; i < check->rule->matches_count; i++)
+        if (takes_precedence(check, &check->rule->matches[i]))
+            return true;
+    return false;
 }
 
 /* Returns true if the local pod is the workload's youngest in its topology domain. Only that pod
@@ -120,9 +113,7 @@ static bool is_youngest(const struct check *check, const struct workload_view *v
 static enum violation check_rule(struct check *check, const struct workload_view *view,
                                  bool is_stable)
 {
-    struct affinity_rule *rule = NULL;
-    /* Drop const: only the rule's cached counts change. */
-    memcpy(&rule, &check->rule, sizeof(rule));
+    struct affinity_rule *rule = check->rule;
     uint32_t pods_count = place_topology_count(&rule->topology, check->member);
     uint32_t itself = rule->counts_itself && pods_count > 0;
     if (!rule->rule->required)
@@ -144,25 +135,43 @@ static enum violation check_rule(struct check *check, const struct workload_view
                : VIOLATION_NONE;
 }
 
+/* Makes `affinity` that of the local pod. It is reused if the previous pod was alike. Returns false
+ * if the pod's version is unknown. */
+static bool find_rules_of(const struct reconcile_context *ctx,
+                          const struct control_workload *workload,
+                          const struct wire_assignment *assignment, struct affinity *affinity)
+{
+    const struct pod_traits pod = pod_traits_of_assignment(ctx->control, workload, assignment);
+    if (pod.profile == NULL)
+        return false;
+    if (pod.profile != affinity->pod.profile || affinity->reads_slot ||
+        workload->profiles.relabeled != 0) {
+        affinity_fini(affinity);
+        affinity_find_pod(ctx->control, ctx->view, &pod, false, affinity);
+        ctx->control->run_bytes += affinity->cost_bytes;
+    }
+    return true;
+}
+
 static enum violation check_pod(const struct reconcile_context *ctx,
-                                const struct control_workload *workload,
-                                const struct affinity *affinity, const struct workload_view *view,
-                                const struct pod_info *own, bool is_stable)
+                                const struct control_workload *workload, struct affinity *affinity,
+                                const struct workload_view *view, const struct pod_info *own,
+                                bool is_stable)
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     const struct wire_assignment *assignment =
         store_assignment(ctx->view->store, own->node, own->pod_uid);
     enum violation worst = VIOLATION_NONE;
     if (self == NULL || assignment == NULL ||
-        assignment->labels_hash != node_labels_hash(self->record))
+        assignment->labels_hash != node_labels_hash(self->record) ||
+        !find_rules_of(ctx, workload, assignment, affinity))
         return VIOLATION_NONE;
-    struct check check = {.ctx = ctx,
-                          .workload = workload,
-                          .own = own,
-                          .member = (size_t)(self - ctx->view->members)};
+    /* Another scheduler may have chosen the node, and could choose it again. */
+    const bool is_bound = affinity->pod.spec != NULL && affinity->pod.spec->node_name[0] != '\0';
+    struct check check = {.ctx = ctx, .own = own, .member = (size_t)(self - ctx->view->members)};
     for (size_t i = 0; i < affinity->count && worst != VIOLATION_ANTI_AFFINITY; i++) {
         check.rule = &affinity->rules[i];
-        enum violation violation = check_rule(&check, view, is_stable);
+        enum violation violation = check_rule(&check, view, is_stable && !is_bound);
         worst = violation != VIOLATION_NONE ? violation : worst;
     }
     return worst;
@@ -265,18 +274,21 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
     if (!affinity_applies(ctx->control, ctx->view, workload))
         return;
     bool stable = is_stable(view);
-    candidates_find(ctx, workload, workload->spec, candidates);
+    struct affinity affinity = {.rules = NULL};
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         struct slot_assignments *slot = &view->slots[view->first + i];
         struct pod_info *own = &slot->own;
         struct control_pod *pod = own->present ? pod_find(ctx->control, own->pod_uid) : NULL;
         bool is_followed = own->moves && slot->running > 1; /* A replacement has started. */
+        /* A started pod of an old template is left to the rollout. */
+        bool is_old = own->template_hash != workload->template_hash &&
+                      own->state != WIRE_ASSIGNMENT_STATE_INTENT;
         if (pod == NULL || pod_is_stopping(pod) || pod_info_is_finished(own) || is_followed ||
-            pod->offered_boot_ms != 0 || own->template_hash != workload->template_hash ||
+            pod->offered_boot_ms != 0 || is_old ||
             pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid))
             continue;
         enum violation violation =
-            check_pod(ctx, workload, &candidates->affinity, view, own, stable || own->moves);
+            check_pod(ctx, workload, &affinity, view, own, stable || own->moves);
         if (violation != VIOLATION_NONE) {
             resolve_violation(ctx, workload, candidates, pod, own, violation);
         } else {
@@ -284,4 +296,5 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
             keep_pod(ctx, workload, pod, own);
         }
     }
+    affinity_fini(&affinity);
 }

@@ -128,14 +128,15 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
 static void preempt_first(const struct reconcile_context *ctx, struct control_workload *workload,
                           struct candidates *candidates, bool is_current)
 {
-    for (uint32_t i = 0; i < workload->vacancies_count && ctx->control->has_priorities; i++) {
+    for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         const struct vacancy *vacancy = &workload->vacancies[i];
         if (!vacancy_is_due(vacancy) ||
             (vacancy->template_hash == workload->template_hash) != is_current)
             continue;
-        candidates = candidates_of_template(ctx, workload, candidates, vacancy->template_hash);
-        if (candidates != NULL)
-            preempt_for(ctx, workload, candidates, vacancy->ordinal,
+        version_auto_t version = {.spec = NULL};
+        candidates_auto_t old = {.found = false};
+        if (version_of_template(ctx->view, workload, vacancy->template_hash, &version))
+            preempt_for(ctx, workload, &version, is_current ? candidates : &old, vacancy->ordinal,
                         open_time(ctx->view, workload, vacancy));
         return;
     }

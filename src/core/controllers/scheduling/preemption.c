@@ -6,9 +6,11 @@
  * rescheduled like any lost pod. */
 #include <string.h>
 
-#include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/memory_auto.h"
+#include "budgets.h"
 #include "control_internal.h"
+#include "controllers/priority.h"
 #include "lifecycle/phase.h"
 #include "placement/preemption.h"
 #include "scheduling.h"
@@ -75,186 +77,320 @@ static void take_amounts(const struct demand *demand, const struct wire_resource
         }
 }
 
-struct occupants {
-    const struct control *control;
-    const struct control_workload *preemptor;
-    const struct demand *demand;
-    const uint8_t *excluded_uid; /* A pod to exclude, or NULL. */
-    struct place_occupant *items;
+/* The pod that needs room. */
+struct preemptor {
+    const struct reconcile_context *ctx;
+    const struct control_workload *workload;
+    const struct model_workload *spec;
+    const uint8_t *pod_uid; /* NULL until it has an assignment. */
+    struct model_priority priority;
+    struct demand demand;
+    struct affinity affinity;
+    struct budgets budgets;
+    struct place_occupant *occupants; /* Those of the node that was examined last. */
     size_t count, capacity;
 };
+
+static struct preemptor preemptor_of(const struct reconcile_context *ctx,
+                                     const struct control_workload *workload,
+                                     const struct model_workload *spec, uint32_t ordinal,
+                                     const uint8_t *pod_uid)
+{
+    const struct pod_traits pod = affinity_new_pod(workload, spec, ordinal);
+    struct preemptor preemptor = {ctx,
+                                  workload,
+                                  spec,
+                                  pod_uid,
+                                  .priority =
+                                      control_priority(ctx->view->store, spec->priority_class),
+                                  .demand = demand_of(&spec->requests)};
+    affinity_find_pod(ctx->control, ctx->view, &pod, pod_uid != NULL, &preemptor.affinity);
+    if (pod_uid == NULL)
+        ctx->control->run_bytes +=
+            affinity_exclude_slot(ctx->view, workload, ordinal, &preemptor.affinity);
+    ctx->control->run_bytes += preemptor.affinity.cost_bytes;
+    return preemptor;
+}
+
+static void preemptor_fini(struct preemptor *preemptor)
+{
+    affinity_fini(&preemptor->affinity);
+    budgets_fini(&preemptor->budgets);
+    mem_free(preemptor->occupants);
+}
+#define preemptor_auto_t __attribute__((cleanup(preemptor_fini))) struct preemptor
+
+static bool is_preemptor(const struct preemptor *preemptor, const uint8_t pod_uid[static 16])
+{
+    return preemptor->pod_uid != NULL && memcmp(preemptor->pod_uid, pod_uid, 16) == 0;
+}
+
+static bool share_host_port(const struct model_workload *a, const struct model_workload *b)
+{
+    for (size_t i = 0; i < a->host_ports_count; i++)
+        for (size_t j = 0; j < b->host_ports_count; j++)
+            if (model_host_port_conflicts(&a->host_ports[i], &b->host_ports[j]))
+                return true;
+    return false;
+}
 
 /* Collects a possible victim. Skips terminating pods, which free their resources anyway. A gang
  * cannot wait for that, because it needs all of its places at once. It takes such pods first.
  * Any pod first takes what a rank has kept after it succeeded. */
 static bool add_occupant(void *context, const struct wire_assignment *assignment)
 {
-    struct occupants *occupants = context;
+    struct preemptor *preemptor = context;
     const bool is_stopping = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     const bool is_idle = assignment_keeps_resources(assignment);
-    if ((is_stopping && !occupants->preemptor->is_gang) ||
+    if ((is_stopping && !preemptor->workload->is_gang) ||
         (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && !is_idle) ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
-        (occupants->excluded_uid != NULL &&
-         memcmp(occupants->excluded_uid, assignment->pod_uid, 16) == 0))
+        is_preemptor(preemptor, assignment->pod_uid))
         return true;
     const struct control_workload *workload =
-        workload_find(occupants->control, assignment->slot.workload_uid);
-    MEM_GROW(occupants->items, occupants->count, occupants->capacity);
-    struct place_occupant *occupant = &occupants->items[occupants->count++];
+        workload_find(preemptor->ctx->control, assignment->slot.workload_uid);
+    const struct pod_profile *profile =
+        workload != NULL ? profile_find(workload, assignment->template_hash, assignment->mutation)
+                         : NULL;
+    MEM_GROW(preemptor->occupants, preemptor->count, preemptor->capacity);
+    struct place_occupant *occupant = &preemptor->occupants[preemptor->count++];
     *occupant =
-        (struct place_occupant){.priority = workload != NULL ? workload->priority : INT32_MAX,
-                                .created_wall_ms = assignment->created_wall_ms};
-    if ((is_stopping || is_idle) && occupant->priority < occupants->preemptor->priority)
+        (struct place_occupant){.priority = profile != NULL ? profile->priority : INT32_MAX,
+                                .created_wall_ms = assignment->created_wall_ms,
+                                .conflicts = profile != NULL && profile->spec != NULL &&
+                                             share_host_port(preemptor->spec, profile->spec)};
+    if ((is_stopping || is_idle) && occupant->priority < preemptor->priority.value)
         occupant->priority = INT32_MIN;
     memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
-    take_amounts(occupants->demand, &assignment->requests, occupant->amounts);
+    take_amounts(&preemptor->demand, &assignment->requests, occupant->amounts);
     return true;
 }
 
-/* Chooses the pods to preempt on a node. Returns false if preemption would not help. The caller
- * frees `ret_occupants` in either case. */
-static bool choose_victims(const struct reconcile_context *ctx,
-                           const struct control_workload *workload, const struct demand *demand,
-                           const struct control_member *member, const uint8_t *excluded_uid,
-                           struct occupants *ret_occupants, struct place_cost *ret_price)
+enum obstacle { OBSTACLE_NONE, OBSTACLE_ON_NODE, OBSTACLE_ELSEWHERE };
+
+/* Finds what inter-pod rules have against a node, and marks the occupants that are in the way. As
+ * in Kubernetes, no pod is preempted to make room on another node. */
+static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct control_member *node)
 {
+    const size_t member = (size_t)(node - preemptor->ctx->view->members);
+    enum obstacle obstacle = OBSTACLE_NONE;
+    for (size_t i = 0; i < preemptor->affinity.count; i++) {
+        struct affinity_rule *rule = &preemptor->affinity.rules[i];
+        if (place_rule_allows(rule->rule, &rule->topology, rule->counts_itself, member))
+            continue;
+        if (!rule_repels(rule->rule))
+            return OBSTACLE_ELSEWHERE;
+        for (size_t j = 0; j < rule->matches_count; j++) {
+            const struct affinity_match *match = &rule->matches[j];
+            if (rule->topology.domains[match->member] != rule->topology.domains[member] ||
+                is_preemptor(preemptor, match->pod.pod_uid))
+                continue;
+            if (match->member != member)
+                return OBSTACLE_ELSEWHERE;
+            obstacle = OBSTACLE_ON_NODE;
+            for (size_t k = 0; k < preemptor->count; k++)
+                preemptor->occupants[k].conflicts |=
+                    memcmp(preemptor->occupants[k].pod_uid, match->pod.pod_uid, 16) == 0;
+        }
+    }
+    return obstacle;
+}
+
+/* The disruptions that a budget allows go to the pods that would be preempted first. */
+static void mark_protected(struct preemptor *preemptor, uint64_t node)
+{
+    const struct reconcile_context *ctx = preemptor->ctx;
+    budgets_reset(&preemptor->budgets);
+    place_sort_occupants(preemptor->occupants, preemptor->count);
+    for (size_t i = preemptor->count; i > 0; i--) {
+        struct place_occupant *occupant = &preemptor->occupants[i - 1];
+        if (occupant->priority == INT32_MIN || occupant->priority >= preemptor->priority.value)
+            continue;
+        const struct wire_assignment *assignment =
+            store_assignment(ctx->view->store, node, occupant->pod_uid);
+        const struct pod_traits pod = pod_traits_of_assignment(
+            ctx->control, workload_find(ctx->control, assignment->slot.workload_uid), assignment);
+        occupant->is_protected = !budgets_take(ctx, &preemptor->budgets, &pod);
+    }
+}
+
+/* Marks the victims among the node's pods. Returns false if preemption would not help. */
+static bool choose_victims(struct preemptor *preemptor, const struct control_member *member,
+                           struct place_cost *ret_price)
+{
+    const struct demand *demand = &preemptor->demand;
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
-    *ret_occupants = (struct occupants){.control = ctx->control,
-                                        .preemptor = workload,
-                                        .demand = demand,
-                                        .excluded_uid = excluded_uid,
-                                        .items = NULL};
-    store_each_assignment_of_node(ctx->view->store, member->node, add_occupant, ret_occupants);
+    preemptor->count = 0;
+    store_each_assignment_of_node(preemptor->ctx->view->store, member->node, add_occupant,
+                                  preemptor);
+    if (mark_obstacles(preemptor, member) == OBSTACLE_ELSEWHERE)
+        return false;
+    mark_protected(preemptor, member->node);
     take_amounts(demand, &member->record->capacity, capacity);
-    return place_choose_victims(capacity, demand->amounts, demand->count, workload->priority,
-                                ret_occupants->items, ret_occupants->count, ret_price);
+    return place_choose_victims(capacity, demand->amounts, demand->count, preemptor->priority.value,
+                                preemptor->occupants, preemptor->count, ret_price);
 }
 
 /* ---- Choosing the node */
 
-/* Returns true if the node has not declined the slot, or declined it only for lack of capacity. */
-static bool lacks_only_capacity(const struct reconcile_context *ctx,
-                                const struct control_workload *workload, uint32_t ordinal,
-                                uint64_t node, bool *ret_declined)
+/* Returns true if a node has no reason to reject a pod, or one that is due to its other pods. */
+static bool is_resolvable(struct bytes reason)
 {
-    struct wire_slot slot = workload_slot(workload, ordinal);
-    struct bytes reason = why_declined(ctx->view, workload, &slot, node);
-    size_t prefix_bytes = strlen(PLACE_SHORTAGE_PREFIX);
-    *ret_declined = reason.size_bytes > 0;
-    return reason.size_bytes == 0 ||
-           (reason.size_bytes > prefix_bytes &&
-            memcmp(reason.data, PLACE_SHORTAGE_PREFIX, prefix_bytes) == 0);
+    return reason.size_bytes == 0 || bytes_have_prefix(reason, PLACE_SHORTAGE_PREFIX) ||
+           bytes_have_prefix(reason, "host port") || bytes_have_prefix(reason, "podAntiAffinity");
 }
 
 /* Returns the node where preemption costs the least. Returns 0 if preemption cannot help or is not
  * needed. */
-static uint64_t cheapest_node(const struct reconcile_context *ctx,
-                              const struct control_workload *workload,
-                              struct candidates *candidates, uint32_t ordinal)
+static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *candidates,
+                              uint32_t ordinal)
 {
-    const struct demand demand = demand_of(&workload->spec->requests);
-    struct place_cost best = {.count = 0};
+    const struct reconcile_context *ctx = preemptor->ctx;
+    const struct control_workload *workload = preemptor->workload;
+    const struct wire_slot slot =
+        vacancy_decline_key(workload, ordinal, preemptor->spec->template_hash);
+    struct place_cost best = {.count = 0}, price;
     uint64_t best_node = 0;
-    bool has_capacity = false;
-    candidates_find(ctx, workload, workload->spec, candidates);
+    candidates_find(ctx, workload, preemptor->spec, candidates);
     preferences_auto_t preferences =
-        slot_full_preference_list(ctx, workload, workload->spec, candidates, ordinal);
-    for (size_t i = 0; i < preferences.count && i < NODES_MAX && !has_capacity; i++) {
-        const struct control_member *member = member_of(ctx->view, preferences.nodes[i].node);
-        struct occupants occupants;
-        struct place_cost price;
-        bool declined = false;
-        /* Per-node workloads preempt only locally. */
-        bool is_alone = workload->controller->per_node;
-        if ((is_alone && member->node != ctx->control->config.node) ||
-            !affinity_allows(&candidates->affinity, (size_t)(member - ctx->view->members)) ||
-            !lacks_only_capacity(ctx, workload, ordinal, member->node, &declined))
+        slot_full_preference_list(ctx, workload, preemptor->spec, candidates, ordinal);
+    for (size_t i = 0; i < preferences.count; i++) {
+        const uint64_t node = preferences.nodes[i].node;
+        const bool is_compared =
+            workload->controller->per_node ? node == ctx->control->config.node : i < NODES_MAX;
+        if (!is_compared || !is_resolvable(why_declined(ctx->view, workload, &slot, node)) ||
+            !choose_victims(preemptor, member_of(ctx->view, node), &price))
             continue;
-        bool helps = choose_victims(ctx, workload, &demand, member, NULL, &occupants, &price);
-        mem_free(occupants.items);
-        has_capacity = helps && price.count == 0;
-        if (!helps || (best_node != 0 && !place_cost_is_less(&price, &best)))
-            continue;
-        best = price;
-        best_node = member->node;
+        if (price.count == 0)
+            return 0;
+        if (best_node == 0 || place_cost_is_less(&price, &best)) {
+            best = price;
+            best_node = node;
+        }
     }
-    return has_capacity ? 0 : best_node;
+    return best_node;
 }
 
-/* Returns true if the slot is assigned. Reads the store, to see assignments made during this
- * reconciliation. */
+/* Returns true if the slot has a pod of this template that is to stay. Reads the store, to see
+ * assignments made during this reconciliation. */
 static bool is_assigned(const struct reconcile_context *ctx,
-                        const struct control_workload *workload, uint32_t ordinal)
+                        const struct control_workload *workload, const struct model_workload *spec,
+                        uint32_t ordinal)
 {
     MEM_AUTO struct pod_info *pods = slot_pods(ctx->view->store, workload_slot(workload, ordinal));
     for (const struct pod_info *pod = pods; pod->present; pod++)
-        if (!slot_is_released(workload, pod->state))
+        if (pod->template_hash == spec->template_hash && !slot_is_released(workload, pod->state) &&
+            (!workload->controller->per_node || pod->node == ctx->control->config.node) &&
+            pod->state != WIRE_ASSIGNMENT_STATE_STOPPING && !pod->moves &&
+            !pod_must_leave_node(ctx->view, workload, spec, pod->node, pod->pod_uid))
             return true;
     return false;
 }
 
-void preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
-                 struct candidates *candidates, uint32_t ordinal, boot_ms_t since_boot_ms)
+/* `spec` is that of the admitted pod. */
+static bool should_preempt_here(const struct reconcile_context *ctx,
+                                struct control_workload *workload,
+                                const struct model_workload *spec, struct candidates *candidates,
+                                uint32_t ordinal)
 {
     struct control *control = ctx->control;
     char reason[PLACE_REASON_BYTES];
-    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    if (!control->has_priorities || !workload->preempts || !ctx->view->may_heal ||
-        ctx->view->leaving || ctx->view->pressure != NULL || is_assigned(ctx, workload, ordinal))
+    const struct model_priority priority = control_priority(ctx->view->store, spec->priority_class);
+    if (!priority.preempts || (!control->has_priorities && priority.value <= 0))
+        return false;
+    workload_schedule(control, workload, ctx->view->now.boot_ms + RETRY_MS);
+    preemptor_auto_t preemptor = preemptor_of(ctx, workload, spec, ordinal, NULL);
+    if (cheapest_node(&preemptor, candidates, ordinal) != control->config.node)
+        return false;
+    return place_allocator_fits(&control->allocator, spec, reason)
+               ? mark_obstacles(&preemptor, member_of(ctx->view, control->config.node)) ==
+                     OBSTACLE_ON_NODE
+               : is_resolvable(bytes_of_string(reason));
+}
+
+void preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
+                 const struct version *version, struct candidates *candidates, uint32_t ordinal,
+                 boot_ms_t since_boot_ms)
+{
+    struct control *control = ctx->control;
+    struct admission_record record;
+    version_auto_t admitted = {.spec = NULL};
+    candidates_auto_t own = {.found = false};
+    const bool may_outrank = control->has_priorities || version->spec->priority_class[0] != '\0' ||
+                             admission_is_required(workload);
+    if (!may_outrank || !ctx->view->may_heal || ctx->view->leaving || ctx->view->pressure != NULL ||
+        since_boot_ms == BOOT_MS_NEVER || is_assigned(ctx, workload, version->spec, ordinal))
         return;
-    if (now_boot_ms < since_boot_ms + PREEMPT_DELAY_MS) {
+    if (ctx->view->now.boot_ms < since_boot_ms + PREEMPT_DELAY_MS) {
         workload_schedule(control, workload, since_boot_ms + PREEMPT_DELAY_MS);
         return;
     }
-    workload_schedule(control, workload, now_boot_ms + RETRY_MS);
-    if (cheapest_node(ctx, workload, candidates, ordinal) != control->config.node ||
-        place_allocator_fits(&control->allocator, workload->spec, reason) ||
-        !string_has_prefix(reason, PLACE_SHORTAGE_PREFIX))
+    if (!admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted))
         return;
-    if (pod_assign(ctx, workload, ordinal, candidates->spec->template_hash,
+    const bool is_own = admitted.spec != NULL;
+    if (should_preempt_here(ctx, workload, is_own ? admitted.spec : version->spec,
+                            is_own ? &own : candidates, ordinal) &&
+        pod_assign(ctx, workload, ordinal, version->spec->template_hash,
                    &(struct assign_options){.round = true, .preempts = true}))
         candidates_add_replica(candidates, control->config.node);
 }
 
 /* ---- Preempting local pods */
 
-static void stop_victims(const struct reconcile_context *ctx,
-                         const struct control_workload *workload, struct control_pod *pod)
+/* Returns false if preemption would not help now. */
+static bool stop_victims(struct preemptor *preemptor, const struct control_member *self)
 {
-    const struct demand demand = demand_of(&workload->spec->requests);
-    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
-    struct occupants occupants = {.items = NULL};
+    const struct reconcile_context *ctx = preemptor->ctx;
     struct place_cost price;
     buf_auto_t reason = BUF_INIT;
-    buf_printf(&reason, "preempted by %s, which has a higher priority", workload->key);
-    bool helps =
-        self != NULL && choose_victims(ctx, workload, &demand, self, pod->uid, &occupants, &price);
-    for (size_t i = 0; i < occupants.count && helps; i++) {
-        struct control_pod *victim = occupants.items[i].is_victim
-                                         ? pod_find(ctx->control, occupants.items[i].pod_uid)
-                                         : NULL;
+    if (!choose_victims(preemptor, self, &price))
+        return false;
+    buf_printf(&reason, "preempted by %s, which has a higher priority", preemptor->workload->key);
+    for (size_t i = 0; i < preemptor->count; i++) {
+        const struct place_occupant *occupant = &preemptor->occupants[i];
+        struct control_pod *victim =
+            occupant->is_victim ? pod_find(ctx->control, occupant->pod_uid) : NULL;
         if (victim != NULL && pod_is_finished(victim))
             pod_release_kept(ctx, victim);
         else if (victim != NULL && !pod_is_stopping(victim))
             pod_expel(ctx, victim, CAUSE_PREEMPTION, buf_text(&reason));
     }
-    /* The pod also depends on pods that were already stopping, such as a sibling's victims. */
-    pod->preempts_until_boot_ms =
-        ctx->view->now.boot_ms + pods_stopping_grace_ms(ctx) + OVERTIME_MS;
-    mem_free(occupants.items);
+    return true;
+}
+
+/* Returns true if nothing on this node is in the pod's way. Otherwise stops the victims, unless
+ * that was done before. */
+static bool clear_node(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
+    const bool fits = place_allocator_is_clear(&ctx->control->allocator, pod->uid);
+    version_auto_t version = {.spec = NULL};
+    if ((!fits && pod->has_victims) || self == NULL || assignment == NULL ||
+        !version_of(ctx->view, pod->workload, assignment, &version))
+        return fits;
+    preemptor_auto_t preemptor =
+        preemptor_of(ctx, pod->workload, version.spec, pod->ordinal, pod->uid);
+    if (fits && mark_obstacles(&preemptor, self) == OBSTACLE_NONE)
+        return true;
+    if (!pod->has_victims && stop_victims(&preemptor, self)) {
+        pod->has_victims = true;
+        pod->preempts_until_boot_ms = 0;
+    }
+    return false;
 }
 
 bool preempt_victims(const struct reconcile_context *ctx, struct control_workload *workload,
                      struct control_pod *pod)
 {
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    if (!pod->preempts || place_allocator_is_clear(&ctx->control->allocator, pod->uid)) {
+    if (!pod->preempts || clear_node(ctx, pod)) {
         pod->preempts = false;
         return true;
     }
+    /* The pod also depends on pods that were already stopping, such as a sibling's victims. */
     if (pod->preempts_until_boot_ms == 0)
-        stop_victims(ctx, workload, pod);
+        pod->preempts_until_boot_ms = now_boot_ms + pods_stopping_grace_ms(ctx) + OVERTIME_MS;
     if (now_boot_ms < pod->preempts_until_boot_ms)
         workload_schedule(ctx->control, workload, now_boot_ms + POLL_MS);
     else

@@ -83,6 +83,7 @@ static json_t *count_reasons(const struct control *control, const struct control
     json_t *counts = json_object();
     struct affinity affinity;
     affinity_find(control, view, workload, spec, &affinity);
+    affinity_exclude_slot(view, workload, slot->ordinal, &affinity);
     for (size_t i = 0; i < view->members_count; i++) {
         char text[PLACE_REASON_BYTES];
         if (node != 0 && view->members[i].node != node)
@@ -154,9 +155,7 @@ static void describe_vacancy(const struct control *control, const struct control
         return;
     }
     version_auto_t version = {.spec = NULL};
-    const bool has_version = is_current
-                                 ? version_current(view, workload, &version)
-                                 : version_newest_of(view, workload, 0, template_hash, &version);
+    const bool has_version = version_of_template(view, workload, template_hash, &version);
     if (has_version && volumes_why(view, version.spec, slot->ordinal, why))
         return;
     json_auto_t *counts =

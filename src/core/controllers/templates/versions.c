@@ -168,6 +168,14 @@ struct bytes control_assignment_body(const struct control *control, const struct
     return body;
 }
 
+bool version_of_template(const struct control_view *view, const struct control_workload *workload,
+                         uint64_t template_hash, struct version *ret_version)
+{
+    return template_hash == workload->template_hash
+               ? version_current(view, workload, ret_version)
+               : version_newest_of(view, workload, 0, template_hash, ret_version);
+}
+
 void version_fini(struct version *version)
 {
     if (version->spec == &version->decoded)

@@ -54,12 +54,12 @@ static void remove_from_idle(struct control *control, struct control_workload *w
 static void free_spec(struct control *control, struct control_workload *workload)
 {
     remove_from_idle(control, workload);
-    affinity_note_spec(control, workload, NULL);
     if (workload->spec == NULL)
         return;
     model_workload_fini(workload->spec);
     mem_free(workload->spec);
     workload->spec = NULL;
+    profiles_note_rules(control, workload);
 }
 
 void workload_free(struct control *control, struct control_workload *workload)
@@ -70,7 +70,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     run_free(workload);
     pending_forget(control, workload);
     admission_free(workload);
-    affinity_free_labels(workload);
+    profiles_free(control, workload);
     mem_free(workload->slots);
     mem_free(workload->once.slots);
     mem_free(workload->vacancies);
@@ -174,51 +174,11 @@ static void leases_note_spec(const struct reconcile_context *ctx, struct control
         (workload->has_leased_name && !volumes_pin_pod(ctx->view, workload->spec, 0));
 }
 
-struct default_search {
-    struct model_priority priority;
-    bool found;
-};
-
-/* Finds the default PriorityClass. If there are several, the lowest applies, as in Kubernetes. */
-static bool note_default(void *context, const struct store_object *object)
-{
-    struct default_search *search = context;
-    if (!model_priority_is_default(object->body))
-        return true;
-    struct model_priority priority = model_priority_read(object->body);
-    if (!search->found || priority.value < search->priority.value) {
-        search->priority = priority;
-        search->found = true;
-    }
-    return true;
-}
-
-struct model_priority control_priority(const struct store *store, const char *class_name)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    struct default_search search = {.priority = {.value = 0, .preempts = true}};
-    size_t builtin = model_priority_builtin_find(class_name);
-    if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
-        return (struct model_priority){.value = model_priority_builtins[builtin].value,
-                                       .preempts = true};
-    const struct store_object *object =
-        class_name[0] != '\0' && model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, class_name)
-            ? store_object(store, model_key_format(&key, text))
-            : NULL;
-    if (object != NULL)
-        return model_priority_read(object->body);
-    store_each_object(store, model_key_prefix(&model_kind_priorityclass, NULL, text), note_default,
-                      &search);
-    return search.priority;
-}
-
-/* Sets the workload's priority from its spec. */
+/* Notes what the PriorityClass of the workload's spec allows. */
 static void priority_take(struct control *control, const struct store *store,
                           struct control_workload *workload)
 {
     const struct model_priority priority = control_priority(store, workload->spec->priority_class);
-    workload->priority = priority.value;
     workload->preempts = priority.preempts;
     control->has_priorities = control->has_priorities || priority.value != 0;
 }
@@ -249,7 +209,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
                              !workload->is_gang && workload->controller->runs_once(workload->spec);
     unreachable_note_spec(ctx->control, workload);
     leases_note_spec(ctx, workload, body);
-    affinity_note_spec(ctx->control, workload, workload->is_mirror ? NULL : workload->spec);
+    profiles_note_spec(ctx->control, ctx->view->store, workload);
     priority_take(ctx->control, ctx->view->store, workload);
 }
 

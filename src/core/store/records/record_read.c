@@ -188,6 +188,9 @@ static struct store_assignment_brief brief_of(const struct store *store,
         case 27:
             brief.admission = wire_peek_unsigned(&peek);
             break;
+        case 28:
+            brief.mutation = wire_peek_unsigned(&peek);
+            break;
         case 34:
             brief.attempt = (uint32_t)wire_peek_unsigned(&peek);
             break;

@@ -268,6 +268,65 @@ START_TEST(offers_are_charged_for_the_rules_that_they_check)
 }
 END_TEST
 
+/* The edit is paused, so the pods keep the rule that it removes, or lack the one that it adds. */
+START_TEST(old_pods_keep_their_own_rules)
+{
+    static const char rule[] = REQUIRE("podAntiAffinity", ALL "," HOST);
+    world_apply(&world, 0,
+                &(struct world_spec){.replicas = 6, .image = 1, .pod = _i == 0 ? rule : NULL});
+    world_run(&world, 1000);
+    world_apply(&world, 0,
+                &(struct world_spec){
+                    .replicas = 6, .image = 2, .paused = true, .pod = _i == 0 ? NULL : rule});
+    world_run(&world, 100);
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 3});
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 6);
+    ck_assert_uint_eq(world.pods_started, _i == 0 ? 6 : 7);
+    world_delete(&world, 0);
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 1);
+}
+END_TEST
+
+START_TEST(label_keys_tell_templates_apart)
+{
+    struct world_spec spec = {
+        .replicas = 6,
+        .image = 1,
+        .strategy = "{\"rollingUpdate\":{\"maxUnavailable\":0}}",
+        .pod =
+            REQUIRE("podAntiAffinity", ALL "," HOST ",\"matchLabelKeys\":[\"pod-template-hash\"]")};
+    world_apply(&world, 0, &spec);
+    world_run(&world, 1000);
+    spec.image = 2;
+    world_apply(&world, 0, &spec);
+    world_run(&world, 5000);
+    for (size_t i = 0; i < 6; i++)
+        ck_assert_uint_eq(world_count(&world, 2, i).ready, 1);
+}
+END_TEST
+
+/* Each pod of "t" joins the pod of "s" that has its index, and there is none for the last. */
+START_TEST(rules_see_the_index_of_each_pod)
+{
+    world_apply_statefulset(&world, 0, 1, 3, "");
+    world_run(&world, 3000);
+    world_apply_text(
+        &world, "statefulsets.apps/default/t", 1,
+        "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: t}, spec: {replicas: 4, "
+        "podManagementPolicy: Parallel, selector: {matchLabels: {app: t}}, template: {metadata: "
+        "{labels: {app: t}}, spec: {containers: [{name: c, image: 'i:2'}], affinity: {podAffinity: "
+        "{requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: kubernetes.io/hostname, "
+        "labelSelector: {matchLabels: {app: s}}, "
+        "matchLabelKeys: [apps.kubernetes.io/pod-index]}]}}}}}}");
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world.pods_started, 6);
+    for (size_t i = 0; i < 6; i++)
+        ck_assert_uint_eq(world_count(&world, 2, i).ready, world_count(&world, 1, i).ready);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/affinity");
@@ -283,6 +342,9 @@ int main(void)
     tcase_add_loop_test(tcase, concurrently_placed_conflicting_pods_separate, 0, 2);
     tcase_add_test(tcase, a_rollout_replaces_a_pod_that_was_to_move);
     tcase_add_test(tcase, spreading_over_nodes_keeps_a_preferred_spread_over_zones);
+    tcase_add_loop_test(tcase, old_pods_keep_their_own_rules, 0, 2);
+    tcase_add_test(tcase, label_keys_tell_templates_apart);
+    tcase_add_test(tcase, rules_see_the_index_of_each_pod);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -49,6 +49,101 @@ START_TEST(no_preemption_at_equal_priority_or_with_free_capacity)
 }
 END_TEST
 
+/* The protected pods are the youngest. They share each node with another pod, or fill three. */
+START_TEST(a_budget_is_violated_only_if_nothing_else_helps)
+{
+    const char *cpu = _i == 0 ? "2" : "3";
+    const uint32_t protected_count = _i == 0 ? 4 : 3;
+    struct world_spec spec = {.replicas = _i == 0 ? 4 : 1, .image = 1, .cpu = cpu};
+    world_apply_other(&world, 0, 1, &spec);
+    world_run(&world, 1000);
+    world_apply_other(&world, 0, 2,
+                      &(struct world_spec){.replicas = protected_count, .image = 2, .cpu = cpu});
+    world_apply_text(&world, "poddisruptionbudgets.policy/default/b", 3,
+                     "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: b}, "
+                     "spec: {maxUnavailable: 0, selector: {matchLabels: {own: w-2}}}}");
+    world_run(&world, 1000);
+    spec.image = 3;
+    spec.pod = HIGH;
+    for (uint32_t extra = 0; extra < 2; extra++, spec.replicas++) {
+        world_apply(&world, 0, &spec);
+        world_run(&world, 5000);
+        ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, spec.replicas);
+        ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, protected_count - extra);
+    }
+}
+END_TEST
+
+#define AVOID(name, key)                                                                           \
+    "\"affinity\":{\"podAntiAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{"     \
+    "\"labelSelector\":{\"matchLabels\":{\"own\":\"" name "\"}},\"topologyKey\":\"" key "\"}]}},"
+
+static const struct {
+    bool has_host_port;
+    const char *victim, *preemptor;
+    uint32_t preempted_count;
+} conflicts[] = {
+    {true, "", HIGH, 1},
+    {true, HIGH, HIGH, 0},
+    {false, "", HIGH AVOID("w-1", "kubernetes.io/hostname"), 1},
+    {false, AVOID("w", "kubernetes.io/hostname"), HIGH, 1},
+    {false, "", HIGH AVOID("w-1", "topology.kubernetes.io/zone"), 0},
+};
+
+START_TEST(a_conflicting_pod_is_preempted_and_awaited)
+{
+    struct world_spec spec = {.replicas = 4,
+                              .image = 1,
+                              .has_host_port = conflicts[_i].has_host_port,
+                              .pod = conflicts[_i].victim};
+    world_label(&world, 2);
+    world.grace_ms = 1000;
+    world_apply_other(&world, 0, 1, &spec);
+    world_apply_other(&world, 0, 2, &(struct world_spec){.replicas = 4, .image = 3});
+    world_run(&world, 1000);
+    spec.replicas = 1;
+    spec.image = 2;
+    spec.pod = conflicts[_i].preemptor;
+    world_apply(&world, 0, &spec);
+    for (size_t i = 0; i < 100; i++) {
+        world_run(&world, 50);
+        ck_assert(world_count(&world, 1, i % 4).pods == 0 ||
+                  world_count(&world, 2, i % 4).pods == 0);
+        ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 4);
+        ck_assert_uint_ge(world_count(&world, 1, SIZE_MAX).ready,
+                          4 - conflicts[_i].preempted_count);
+    }
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, conflicts[_i].preempted_count);
+}
+END_TEST
+
+START_TEST(a_daemonset_preempts_although_another_node_has_its_pod)
+{
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 3, .image = 1, .cpu = "3"});
+    world_run(&world, 1000);
+    world_apply_daemonset(&world, 0, 2, HIGH "\"resources\":{\"requests\":{\"cpu\":\"2\"}},", NULL);
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 4);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
+}
+END_TEST
+
+START_TEST(old_pods_keep_their_own_priority)
+{
+    struct world_spec spec = {.replicas = 4, .image = 1, .cpu = "3", .pod = _i == 0 ? HIGH : NULL};
+    world_apply_other(&world, 0, 1, &spec);
+    world_run(&world, 1000);
+    spec.paused = true;
+    spec.pod = _i == 0 ? NULL : HIGH;
+    world_apply_other(&world, 0, 1, &spec);
+    world_apply(&world, 0,
+                &(struct world_spec){.replicas = 1, .image = 2, .cpu = "3", .pod = HIGH});
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, _i == 0 ? 0 : 1);
+    ck_assert_uint_eq(world.pods_started, _i == 0 ? 4 : 5);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/preemption");
@@ -57,6 +152,11 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, preemption_evicts_only_as_needed_and_victims_return);
     tcase_add_loop_test(tcase, no_preemption_at_equal_priority_or_with_free_capacity, 0, 2);
+    tcase_add_loop_test(tcase, a_budget_is_violated_only_if_nothing_else_helps, 0, 2);
+    tcase_add_loop_test(tcase, a_conflicting_pod_is_preempted_and_awaited, 0,
+                        sizeof(conflicts) / sizeof(conflicts[0]));
+    tcase_add_test(tcase, a_daemonset_preempts_although_another_node_has_its_pod);
+    tcase_add_loop_test(tcase, old_pods_keep_their_own_priority, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

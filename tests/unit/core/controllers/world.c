@@ -490,6 +490,14 @@ static void apply(struct world *world, size_t at, const char *key, uint32_t new_
     buf_fini(&text);
 }
 
+void world_apply_text(struct world *world, const char *key, uint32_t number, const char *manifest)
+{
+    buf_auto_t text = BUF_INIT;
+    uint8_t uid[16];
+    buf_append_text(&text, manifest);
+    write_object(world, 0, key, number, &text, uid);
+}
+
 void world_apply_pod(struct world *world, size_t at, int image)
 {
     struct buf text = BUF_INIT;

@@ -116,6 +116,8 @@ const struct control_workload *world_crowd_workload(const struct world *world, s
  * that this uses. */
 size_t world_offer(struct world *world, size_t at, uint32_t ordinal);
 void world_delete(struct world *world, size_t at);
+/* Writes any object. `number` is as for world_apply_other(). */
+void world_apply_text(struct world *world, const char *key, uint32_t number, const char *manifest);
 /* Writes the Pod "p". */
 void world_apply_pod(struct world *world, size_t at, int image);
 void world_delete_pod(struct world *world, size_t at);

@@ -13,19 +13,24 @@ struct place_occupant {
     uint64_t amounts[PLACE_AMOUNTS_MAX]; /* One amount per resource, in the caller's order. */
     int32_t priority;
     uint64_t created_wall_ms;
-    bool is_victim; /* Output: the pod is a victim. */
+    bool conflicts;    /* The new pod cannot run beside this one, whatever their resources. */
+    bool is_protected; /* Preempting it would violate a PodDisruptionBudget. */
+    bool is_victim;    /* Output: the pod is a victim. */
 };
 
 /* The cost of a preemption. Fields are compared in order, and lower is better. */
 struct place_cost {
+    uint32_t protected_count;
     int32_t highest_priority; /* Highest priority of any preempted pod. */
     uint32_t count;
 };
 bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b);
 
-/* Marks as few victims as necessary among the pods below `priority`. As in Kubernetes,
- * higher-priority pods are spared first, then older ones. Returns false if the pod would not fit
- * even after preempting them all. Reorders `occupants`. O(n log n + n * amounts). */
+/* Sorts the pods that are to be spared first. As in Kubernetes, these are the protected ones, then
+ * those of higher priority, then older ones. */
+void place_sort_occupants(struct place_occupant *occupants, size_t count);
+/* Marks as few victims as necessary among the pods below `priority`. Returns false if the pod would
+ * not fit even after preempting them all. Reorders `occupants`. O(n log n + n * amounts). */
 bool place_choose_victims(const uint64_t *capacity, const uint64_t *requested, size_t amounts_count,
                           int32_t priority, struct place_occupant *occupants, size_t count,
                           struct place_cost *ret_cost);

@@ -114,7 +114,7 @@ struct store_assignment_brief {
     uint32_t attempt, ended_attempt;
     bool ended_by_failure;
     uint64_t object_generation, template_hash;
-    uint64_t admission;
+    uint64_t admission, mutation;
     wall_ms_t created_wall_ms, ready_wall_ms;
 };
 typedef bool (*store_assignment_brief_visit)(void *context,

@@ -83,10 +83,11 @@ struct model_pod_rule {
     uint32_t weight; /* 1 to 100. Used only if `required` is false. */
     const char *topology_key;
     /* The following fields select the pods that the rule matches. */
-    bool counts_none;     /* No labelSelector, so no pod matches. */
-    bool same_template;   /* Match only pods of the same workload revision. */
-    bool other_templates; /* Match only pods of other revisions or workloads. */
+    bool counts_none; /* No labelSelector, so no pod matches. */
     struct model_selector selector;
+    /* matchLabelKeys and mismatchLabelKeys; see `model_rule_selects`. */
+    const char *const *match_keys, *const *mismatch_keys;
+    size_t match_keys_count, mismatch_keys_count;
     /* The namespaces to search. If neither this list nor `namespace_selector` is set, only the
      * pod's namespace is searched. */
     const char *const *namespaces;
@@ -172,6 +173,8 @@ struct model_workload {
     /* `hash64` of the pod template (labels, annotations and spec), or of a Pod's spec. */
     uint64_t template_hash;
     struct model_pairs template_labels;
+    bool is_mutated;                /* The template is one complete pod (model/pod/admitted.h). */
+    bool has_manual_selector;       /* The pods of this Job get no label with its UID. */
     struct model_requests requests; /* Resource requests of one pod. */
     const struct model_host_port *host_ports;
     size_t host_ports_count;

@@ -24,6 +24,11 @@ bool model_workload_key(struct bytes text, struct model_key *ret_key);
 /* Formats the key of the workload's pod with this name. Returns `text`. */
 const char *model_pod_key(struct bytes workload_key, struct bytes name,
                           char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Returns the value that `model_pod_add_labels` gives the label `key`, which it appends to the
+ * empty buffer `text`, or NULL. */
+const char *model_pod_shared_label(const struct model_kind_info *kind, const char *workload_name,
+                                   const struct model_pod_origin *origin, const char *key,
+                                   struct buf *text);
 /* Adds the labels that all pods of one template share, such as pod-template-hash. `workload` is the
  * parsed workload. */
 void model_pod_add_labels(const struct model_kind_info *kind, const json_t *workload,
