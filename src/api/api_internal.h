@@ -85,8 +85,9 @@ struct api {
     struct works work;
     /* The current loop iteration, and when its first task began. */
     uint64_t iteration, iteration_began_us;
-    json_t *rights;          /* Parsed ClusterRoles (kinds/cluster_roles.c); NULL until needed. */
-    struct rbac_index *rbac; /* See auth/rbac_index.h. */
+    json_t *rights; /* Parsed ClusterRoles (kinds/cluster_roles.c); NULL until needed. */
+    struct lost_pods *lost_pods; /* NULL if there are none; see pods/lost_pods.h. */
+    struct rbac_index *rbac;     /* See auth/rbac_index.h. */
     struct missing_version *early_pods, *deleted_pods; /* See pods/missing_versions.h. */
 };
 

@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_ensure.h"
 #include "base/json_text.h"
 #include "changes/changes.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
+#include "lost_pods.h"
 #include "missing_versions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -366,7 +368,35 @@ json_t *pods_present(struct api *api, const struct wire_assignment *assignment)
                : NULL;
 }
 
-/* ---- Lists: assigned pods first, then the Pod objects that have no assignment */
+static json_t *present_lost(struct api *api, const struct lost_pod *lost)
+{
+    struct wire_assignment assignment;
+    struct wire_arena arena;
+    json_t *pod = NULL;
+    wire_arena_init(&arena, 0);
+    if (lost->assignment.size_bytes > 0 &&
+        wire_assignment_decode(bytes_of_buf(&lost->assignment), &arena, &assignment) == WIRE_OK)
+        pod = pods_present(api, &assignment);
+    wire_arena_fini(&arena);
+    return pod;
+}
+
+/* ---- Lists: lost pods, then assigned pods, then the Pod objects that have no assignment */
+
+static void add_lost_pods(struct pod_listing *listing, const char *prefix)
+{
+    struct list_cursor *cursor = listing->cursor;
+    const struct lost_pod *lost =
+        lost_pods_after(listing->api, cursor->after[0] != '\0' ? cursor->after : prefix);
+    for (; lost != NULL && string_has_prefix(lost->key, prefix);
+         lost = lost_pods_after(listing->api, lost->key)) {
+        listing->stopped = !listing->add(listing->context, present_lost(listing->api, lost));
+        if (listing->stopped)
+            return;
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", lost->key);
+    }
+    list_next_part(cursor);
+}
 
 /* Encodes the last assignment that was added, for the next slice and the continue token. */
 static void encode_cursor(const struct pod_listing *listing, struct list_cursor *cursor)
@@ -398,10 +428,12 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
     /* Two nodes have taken one Pending pod, and have yet to hear of each other. */
     const bool is_repeated = !is_separate && !listing->is_at_separate &&
                              memcmp(assignment->pod_uid, listing->at.pod_uid, 16) == 0;
-    bool is_listed = !is_repeated && model_workload_key(assignment->workload_key, &key) &&
-                     !early_pods_contain(listing->api, assignment) &&
-                     (listing->namespace_name[0] == '\0' ||
-                      strcmp(key.namespace_name, listing->namespace_name) == 0);
+    bool is_listed =
+        !is_repeated && model_workload_key(assignment->workload_key, &key) &&
+        !early_pods_contain(listing->api, assignment) &&
+        lost_pods_find(listing->api, key.namespace_name, assignment->pod_name) == NULL &&
+        (listing->namespace_name[0] == '\0' ||
+         strcmp(key.namespace_name, listing->namespace_name) == 0);
     struct wire_assignment copy =
         *assignment; /* The data that the copy points to is valid until the next store access. */
     listing->stopped =
@@ -453,8 +485,9 @@ static bool add_pending(void *context, const struct core_object *object)
 {
     struct pod_listing *listing = context;
     struct core_object pod = *object;
-    json_t *item = pod_text_of_pending(listing->api, listing->cursor, &pod);
-    if (item == NULL && !pods_is_assigned(listing->api, &pod))
+    const bool is_hidden = lost_pods_find_key(listing->api, pod.key) != NULL;
+    json_t *item = is_hidden ? NULL : pod_text_of_pending(listing->api, listing->cursor, &pod);
+    if (item == NULL && !is_hidden && !pods_is_assigned(listing->api, &pod))
         item = present_pending(listing, &pod);
     if (listing->add(listing->context, item))
         (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", pod.key);
@@ -474,17 +507,19 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
                                   .add = add,
                                   .context = context,
                                   .templates = json_object()};
-    if (cursor->part == 0) {
+    (void)model_key_prefix(&model_kind_pod, namespace_name[0] != '\0' ? namespace_name : NULL,
+                           prefix);
+    if (cursor->part == 0)
+        add_lost_pods(&listing, prefix);
+    if (cursor->part == 1) {
         const struct core_assignment_cursor at = listing.at = decode_cursor(cursor);
         listing.is_at_separate = strstr(cursor->after, ".s") != NULL;
         core_each_assignment_after(core, &at, add_pod, &listing);
         if (!listing.stopped)
             list_next_part(cursor);
     }
-    if (cursor->part == 1) {
+    if (cursor->part == 2) {
         memcpy(after, cursor->after, sizeof(after));
-        (void)model_key_prefix(&model_kind_pod, namespace_name[0] != '\0' ? namespace_name : NULL,
-                               prefix);
         core_each_object_after(core, prefix, after, add_pending, &listing);
     }
     json_decref(listing.templates);
@@ -497,6 +532,9 @@ json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
 {
     struct wire_assignment assignment;
     struct core_object object;
+    const struct lost_pod *lost = lost_pods_find(api, namespace_name, bytes_of_string(name));
+    if (lost != NULL)
+        return present_lost(api, lost);
     if (pods_assignment(api, namespace_name, name, &assignment))
         return early_pods_contain(api, &assignment) ? NULL : pods_present(api, &assignment);
     return lookup_object(api->host.core, &model_kind_pod, namespace_name, name, &object)

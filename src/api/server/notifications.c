@@ -28,6 +28,7 @@
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
 #include "notifications.h"
+#include "pods/lost_pods.h"
 #include "pods/missing_versions.h"
 
 static uint64_t node_of(struct bytes key)
@@ -209,6 +210,8 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
           (has_appeared && model_pod_mirror_read(mirror.body, &mark) && mark.node == 0)) &&
          memcmp(mirror.uid, assignment.pod_uid, sizeof(mirror.uid)) == 0))
         change = EFFECT_CHANGED;
+    if (lost_pods_withhold(api, text, change, &assignment))
+        return;
     change_note_pod(api, text, change, encoded, &assignment.slot);
     if (has_appeared)
         change_note_pod_part(api, text, EFFECT_TABLE_ASSIGNMENT);

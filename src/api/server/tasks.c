@@ -24,6 +24,7 @@
 #include "events/recorder.h"
 #include "history/history_store.h"
 #include "notifications.h"
+#include "pods/lost_pods.h"
 #include "pods/missing_versions.h"
 #include "read/remainders.h"
 #include "route.h"
@@ -95,6 +96,7 @@ void api_free(struct api *api)
     remainders_free(api);
     rbac_index_close(api);
     missing_versions_free(api);
+    lost_pods_free(api);
     mem_free(api);
 }
 
@@ -130,6 +132,7 @@ static const struct {
     {recorder_tick, recorder_deadline},
     {deleted_pods_tick, NULL},
     {early_pods_release, early_pods_deadline},
+    {lost_pods_tick, lost_pods_deadline},
     {extensions_tick, extensions_deadline},
     {metric_polls_tick, metric_polls_deadline},
     {rescaler_tick, rescaler_deadline},

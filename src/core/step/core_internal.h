@@ -445,9 +445,12 @@ void notify_change(struct core *core, const struct store_change *change);
 /* Implements `control_output.await_assignment`. */
 void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid[static 16],
                              bool awaited);
-/* Notifies readers that a node's assignments up to `generation_max` were removed (`gone`) or
- * changed visibility. O(assignments of the node). */
-void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max, bool gone);
+/* Notifies readers that a node's assignments up to `generation_max` were removed. O(assignments of
+ * the node). */
+void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max);
+/* Notifies them that its assignments may have changed visibility. `lost_generation` is the one that
+ * has just become stale, or 0. */
+void notify_staleness(struct core *core, uint64_t node, uint64_t lost_generation);
 /* Encodes a node ID as a big-endian key, as the member table does. */
 struct bytes node_key(uint64_t node, uint8_t key[static 8]);
 bool is_workload(const struct store_object *object); /* Returns false if `object` is NULL. */

@@ -225,6 +225,50 @@ START_TEST(the_pod_of_a_lost_node_is_added_when_that_node_restarts)
 }
 END_TEST
 
+static void expect_event(const json_t *events, size_t index, const char *type, bool is_terminating)
+{
+    const json_t *event = json_array_get(events, index);
+    ck_assert_str_eq(field_text(event, "type"), type);
+    ck_assert_str_eq(field_text(event, "object.metadata.labels.app"), "web");
+    ck_assert_int_eq(field_at(event, "object.metadata.deletionTimestamp") != NULL, is_terminating);
+}
+
+/* In the second run, the node returns while its pod is shown as terminating. */
+START_TEST(the_pod_of_a_lost_node_terminates_before_it_disappears)
+{
+    struct core_member peer = {.evictable = false};
+    json_auto_t *listed = json_object();
+    deliver(&versions[1]);
+    deliver(&second);
+    rig_hang_up(&watch);
+    watcher_open(&rig, &watch, PODS, "&fieldSelector=metadata.name%3Dweb-second", "");
+    for (int i = 0; !peer.evictable; i++) {
+        ck_assert_int_lt(i, 1000);
+        rig_turn(&rig, 100);
+        ck_assert(core_member(rig.core, PEER_NODE, &peer));
+    }
+    if (_i == 1)
+        hear_from_peer(1, 9);
+    rig_turn(&rig, 500);
+    request("GET", PODS "/web-second", NULL, 200);
+    ck_assert_str_eq(field_condition(response.json, "Ready"), "False");
+    ck_assert_str_eq(field_condition(response.json, "DisruptionTarget"), "True");
+    request("GET", PODS, NULL, 200);
+    watcher_add_items(listed, response.json);
+    ck_assert_ptr_nonnull(field_at(listed, "web-second.metadata.deletionTimestamp"));
+    if (_i == 1)
+        hear_from_peer(1, 10);
+    rig_turn(&rig, 600);
+    request("GET", PODS "/web-second", NULL, _i == 0 ? 404 : 200);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    ck_assert_uint_eq(json_array_size(events), _i == 0 ? 3 : 4);
+    expect_event(events, 1, "MODIFIED", true);
+    expect_event(events, 2, "DELETED", true);
+    if (_i == 1)
+        expect_event(events, 3, "ADDED", false);
+}
+END_TEST
+
 START_TEST(a_budget_counts_the_two_pods_of_a_moving_replica_once)
 {
     rig_store(&rig, "poddisruptionbudgets.policy/default/b",
@@ -354,6 +398,7 @@ int main(void)
     tcase_add_test(tcase, a_workload_that_arrives_right_after_its_pod_is_added);
     tcase_add_test(tcase, a_late_pod_gives_its_workload_a_new_revision);
     tcase_add_test(tcase, the_pod_of_a_lost_node_is_added_when_that_node_restarts);
+    tcase_add_loop_test(tcase, the_pod_of_a_lost_node_terminates_before_it_disappears, 0, 2);
     tcase_add_test(tcase, a_budget_counts_the_two_pods_of_a_moving_replica_once);
     tcase_add_test(tcase, a_pod_that_ends_while_hidden_is_never_reported);
     tcase_add_test(tcase, a_pod_is_not_hidden_for_long);

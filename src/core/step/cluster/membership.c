@@ -90,13 +90,14 @@ static void send_datagram(struct core *core, const struct member_output_item *it
 /* Makes a node's assignments stale up to `generation`, and valid above it. */
 static void set_stale(struct core *core, uint64_t node, uint64_t generation)
 {
+    const bool was_stale = store_assignment_is_stale(core->store, node, generation);
     store_set_node_stale(core->store, node, generation);
     records_mark_node(core, node);
     if (control_may_await(core->control)) {
         struct control_view view = control_view_of(core);
         control_node_lost(core->control, &view, node, &core->control_output);
     }
-    notify_assignments_of(core, node, UINT64_MAX, false);
+    notify_staleness(core, node, was_stale ? 0 : generation);
 }
 
 /* Returns true if a member only changed between alive and suspect, which does not affect
@@ -182,7 +183,7 @@ static void member_forgotten(struct core *core, uint64_t node)
 {
     uint8_t key[8];
     records_mark_node(core, node);
-    notify_assignments_of(core, node, UINT64_MAX, true);
+    notify_assignments_of(core, node, UINT64_MAX);
     effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_VANISHED, node_key(node, key),
                    (struct bytes){.data = NULL});
     store_forget_node(core->store, core->now, node);

@@ -83,6 +83,13 @@ void notify_change(struct core *core, const struct store_change *change)
                        node_key(change->node_status->node, key), (struct bytes){.data = NULL});
 }
 
+/* The reason tells readers that they could see the pod until its node was lost just now. */
+static void notify_lost(struct core *core, struct wire_assignment assignment)
+{
+    assignment.reason = bytes_of_string(STORE_REASON_NODE_LOST);
+    notify_assignment(core, &assignment, EFFECT_VANISHED);
+}
+
 void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid[static 16],
                              bool awaited)
 {
@@ -91,12 +98,15 @@ void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid
         return;
     const struct wire_assignment *assignment = store_assignment(core->store, node, pod_uid);
     services_assignments_changed(core->services, assignment->slot.workload_uid);
-    notify_assignment(core, assignment, awaited ? EFFECT_CHANGED : EFFECT_VANISHED);
+    if (awaited)
+        notify_assignment(core, assignment, EFFECT_CHANGED);
+    else
+        notify_lost(core, *assignment);
 }
 
 struct holder {
     struct core *core;
-    uint64_t generation_max;
+    uint64_t generation_max, lost_generation;
     bool gone;
 };
 
@@ -111,15 +121,24 @@ static bool notify_visibility(void *context, const struct wire_assignment *assig
     if (!holder->gone &&
         store_assignment_is_awaited(core->store, assignment->node, assignment->pod_uid))
         notify_assignment(core, assignment, EFFECT_CHANGED);
+    else if (hidden && assignment->node_generation == holder->lost_generation)
+        notify_lost(core, *assignment);
     else if (assignment->node_generation <= holder->generation_max && (holder->gone || !finished))
         notify_assignment(core, assignment,
                           holder->gone || hidden ? EFFECT_VANISHED : EFFECT_APPEARED);
     return true;
 }
 
-void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max, bool gone)
+void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max)
 {
-    struct holder holder = {.core = core, .generation_max = generation_max, .gone = gone};
+    struct holder holder = {.core = core, .generation_max = generation_max, .gone = true};
+    store_each_assignment_of_node(core->store, node, notify_visibility, &holder);
+}
+
+void notify_staleness(struct core *core, uint64_t node, uint64_t lost_generation)
+{
+    struct holder holder = {
+        .core = core, .generation_max = UINT64_MAX, .lost_generation = lost_generation};
     store_each_assignment_of_node(core->store, node, notify_visibility, &holder);
 }
 

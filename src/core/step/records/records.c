@@ -251,7 +251,7 @@ static void mark_before(struct core *core, const struct wire_message *message)
         status->generation > 0 &&
         !store_assignment_is_stale(core->store, status->node, status->generation - 1)) {
         records_mark_node(core, status->node);
-        notify_assignments_of(core, status->node, status->generation - 1, true);
+        notify_assignments_of(core, status->node, status->generation - 1);
     }
 }
 
