@@ -224,9 +224,9 @@ static void on_mutated(void *user, const struct admission_result *result)
         on_validated(creation, result);
         return;
     }
-    /* Clients update a gated pod, so it is stored even if no webhook has changed it. */
-    if (result->object != NULL || (kind->standalone && model_pod_hold_of(bytes_of_buf(
-                                                           &creation->body)) == MODEL_HOLD_GATES)) {
+    /* Clients update or bind a held pod, so it is stored even if no webhook has changed it. */
+    if (result->object != NULL ||
+        (kind->standalone && model_pod_hold_of(bytes_of_buf(&creation->body)) != MODEL_HOLD_NONE)) {
         json_auto_t *before = model_body_parse(bytes_of_buf(&creation->body));
         json_auto_t *after = json_deep_copy(result->object != NULL ? result->object : before);
         check_identity(before, after, &problem);

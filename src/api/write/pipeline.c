@@ -205,9 +205,13 @@ static const struct write_stage mutation_stages[] = {
 };
 
 static const struct write_stage binding_stages[] = {
-    {WRITE_VALIDATING, write_validate}, {WRITE_VALIDATING, record_object_managers},
-    {WRITE_VALIDATING, set_body},       {WRITE_VALIDATING, check_quarantine},
-    {WRITE_VALIDATING, submit_object},  WRITE_STAGES_END,
+    {WRITE_VALIDATING, write_validate},
+    {WRITE_VALIDATING, record_object_managers},
+    {WRITE_VALIDATING, set_body},
+    {WRITE_VALIDATING, divert_generated},
+    {WRITE_VALIDATING, check_quarantine},
+    {WRITE_VALIDATING, submit_object},
+    WRITE_STAGES_END,
 };
 
 static bool read_preconditions(struct write *write)

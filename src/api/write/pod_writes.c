@@ -13,6 +13,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
+#include "model/pod/scheduling.h"
 #include "pods/mirrors.h"
 #include "quarantine.h"
 #include "request/failures.h"
@@ -111,7 +112,8 @@ static bool build_update(struct api_request *request, const struct model_object 
                                        .size_bytes = ret_body->size_bytes};
     const bool has_new_spec =
         !slice_equal(slice_member(before, "spec"), slice_member(core_request->body, "spec"));
-    if ((has_new_spec || target->mirror.mutation != 0) &&
+    const bool is_binding = strcmp(request->url.subresource, "binding") == 0;
+    if (!is_binding && (has_new_spec || target->mirror.mutation != 0) &&
         !spec_update_is_allowed(request, core_request->key, before, &after))
         return false;
     /* The first finalizer uses quota, because the object can then outlast the pod. */
@@ -171,12 +173,13 @@ static const char *binding_conflict(const json_t *pod)
     return field_at(pod, "spec.nodeName") != NULL ? "the pod is already assigned to a node" : NULL;
 }
 
-static bool is_of_workload(struct api *api, const struct resource_path *path)
+static bool is_placed_by_workload(struct api *api, const struct resource_path *path)
 {
     struct pod_target target = {.body = BUF_INIT};
     struct model_key key;
     const bool found = model_key_set(&key, MODEL_KIND_POD, path->namespace_name, path->name) &&
-                       pod_target_find(api, &key, &target);
+                       pod_target_find(api, &key, &target) &&
+                       model_pod_hold_of(bytes_of_buf(&target.body)) != MODEL_HOLD_SCHEDULER;
     buf_fini(&target.body);
     return found;
 }
@@ -203,7 +206,7 @@ static bool check_binding(struct write *write)
     const char *target_kind = field_text(write->body, "target.kind");
     (void)write_keep(&write->current, pods_find(write->api, path->namespace_name, path->name));
     const char *conflict = binding_conflict(write->current);
-    if (conflict == NULL && is_of_workload(write->api, path))
+    if (conflict == NULL && is_placed_by_workload(write->api, path))
         conflict = "only its workload can place the pod";
     if (field_text(write->body, "target.name")[0] == '\0' ||
         (target_kind[0] != '\0' && strcmp(target_kind, model_kind_node.name) != 0))

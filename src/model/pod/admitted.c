@@ -77,14 +77,11 @@ static bool redirects_claim(const json_t *before, const json_t *after)
 int model_admitted_check(const json_t *before, struct bytes after, struct error *error)
 {
     json_auto_t *pod = model_body_parse(after);
-    const char *field = differs(before, pod, "spec.schedulerName") ? "spec.schedulerName"
-                        : redirects_claim(before, pod) ? "the volume of a volumeClaimTemplate"
-                                                       : NULL;
-    return field == NULL ? 0
-                         : error_set(error, ERROR_INVALID,
-                                     "a webhook changed %s, which Shoal does not support for the "
-                                     "pods of a workload",
-                                     field);
+    if (!redirects_claim(before, pod))
+        return 0;
+    return error_set(error, ERROR_INVALID,
+                     "a webhook changed the volume of a volumeClaimTemplate, which Shoal does not "
+                     "support for the pods of a workload");
 }
 
 /* ---- Mutated workloads */
@@ -126,8 +123,17 @@ struct bytes model_admitted_template(struct bytes workload)
 
 bool model_admitted_is_gated(struct bytes workload)
 {
-    return workload.size_bytes > 0 && model_json_contains(workload, "\"schedulingGates\":[", 11) &&
-           model_pod_hold_of(model_admitted_template(workload)) == MODEL_HOLD_GATES;
+    return model_json_contains(workload, "\"schedul", 3) &&
+           model_pod_hold_of(model_admitted_template(workload)) != MODEL_HOLD_NONE;
+}
+
+struct bytes model_admitted_binding(struct bytes workload)
+{
+    const struct bytes spec = slice_member(model_admitted_template(workload), "spec");
+    const struct bytes name = slice_member(spec, "nodeName");
+    return name.size_bytes > 2 && slice_member(spec, "schedulerName").size_bytes > 0
+               ? (struct bytes){name.data + 1, name.size_bytes - 2}
+               : (struct bytes){.data = NULL};
 }
 
 uint64_t model_admitted_placement(struct bytes workload)

@@ -279,7 +279,7 @@ enum model_mirror_update model_pod_mirror_update(struct bytes before, struct byt
     struct model_mirror mirror;
     const struct bytes old_spec = slice_member(before, "spec"), spec = slice_member(after, "spec");
     const bool is_gated = model_pod_mirror_read(before, &mirror) && mirror.node == 0 &&
-                          model_pod_hold_of(before) == MODEL_HOLD_GATES;
+                          model_pod_hold_of(before) != MODEL_HOLD_NONE;
     const bool is_edited = !slice_equal(old_spec, spec);
     const bool has_new_images = !is_gated && is_edited && !differ_only_in_sizes(old_spec, spec);
     const bool is_live = workload.size_bytes > 0;

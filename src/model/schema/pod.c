@@ -280,16 +280,9 @@ static const struct model_schema_field pod_spec[] = {
 const struct model_schema_object model_schema_pod_spec = {
     "PodSpec", pod_spec, MODEL_COUNT(pod_spec), model_check_pod_spec};
 
-#define REASON_NODES_PLACE "nodes place the pods of a workload themselves"
-
 static void check_template(struct model_checker *checker, json_t *object,
                            const struct model_path *path)
 {
-    json_t *spec = json_object_get(object, "spec");
-    const struct model_path *here = MODEL_PATH_KEY(path, "spec");
-    if (json_object_del(spec, "schedulerName") == 0)
-        model_check_warn(checker, MODEL_PATH_KEY(here, "schedulerName"),
-                         "ignored: " REASON_NODES_PLACE);
     model_check_seed_volumes(checker, object, path);
     model_check_app_armor_annotations(checker, object, path);
 }

@@ -391,6 +391,119 @@ START_TEST(an_editor_cannot_choose_the_image_of_a_privileged_gated_pod)
 }
 END_TEST
 
+static void bind_first_pod(const char *node, int status)
+{
+    char url[512];
+    (void)snprintf(url, sizeof(url), "%s/binding", first_of(PODS));
+    call("POST", url, status, "{'target':{'kind':'Node','name':'%s'}}", node);
+}
+
+/* A webhook names the scheduler for each kind, and then a template does. */
+START_TEST(a_pod_waits_for_its_scheduler)
+{
+    patch = ADD("/spec/schedulerName", "'other'");
+    if (_i < WORKLOADS_COUNT) {
+        hook("pods", "");
+        POST(workloads[_i].url, workloads[_i].body);
+    } else {
+        POST(DEPLOYMENTS, WORKLOAD(SELECTOR, "'schedulerName':'other',"));
+    }
+    for (size_t i = 0; i < 2; i++) {
+        ASSERT_SHOWS(PODS "?fieldSelector=spec.schedulerName%3Dother", "waiting for the scheduler");
+        const char *url = first_of(PODS);
+        json_auto_t *uid = json_incref(field_at(response.json, "metadata.uid"));
+        call("PATCH", url, 422, "{'spec':{'nodeName':'n1'}}");
+        assert_started(i, 1);
+        bind_first_pod("n1", 201);
+        assert_started(i + 1, 1);
+        ASSERT_SHOWS(url, "\"Running\"");
+        ck_assert(json_equal(uid, field_at(response.json, "metadata.uid")));
+        bind_first_pod("n1", 409);
+        call("DELETE", url, 200, "%s", "");
+    }
+}
+END_TEST
+
+START_TEST(a_pod_that_is_bound_to_a_missing_node_is_replaced)
+{
+    POST(DEPLOYMENTS, WORKLOAD(SELECTOR, "'schedulerName':'other','schedulingGates':" GATES ","));
+    bind_first_pod("gone", 409);
+    call("PATCH", first_of(PODS), 200, "{'spec':{'schedulingGates':null}}");
+    ASSERT_SHOWS(PODS, "waiting for the scheduler");
+    bind_first_pod("gone", 201);
+    ASSERT_SHOWS(PODS, "\"gone\"");
+    rig_turn(&rig, 12000);
+    ck_assert_uint_eq(count_items(PODS), 1);
+    ASSERT_SHOWS(PODS, "SchedulingGated");
+    assert_started(0, 0);
+}
+END_TEST
+
+#define AVOIDS_GROUP                                                                               \
+    "{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':[{'topologyKey':"        \
+    "'kubernetes.io/hostname','labelSelector':{'matchLabels':{'group':'a'}}}]}}"
+
+static void use_node_with_hostname_label(void)
+{
+    rig_fini(&rig);
+    rig_init_member(&rig, 0);
+    rig.https.serve = serve;
+    rig.on_pod_effect = note_start;
+}
+
+/* One pod gets the label, and the other gets the rule. */
+START_TEST(affinity_uses_what_each_pod_was_admitted_with)
+{
+    use_node_with_hostname_label();
+    const char *const patches[] = {ADD("/metadata/labels/group", "'a'"),
+                                   ADD("/spec/affinity", AVOIDS_GROUP)};
+    hook("pods", "");
+    patch = patches[_i];
+    POST(DEPLOYMENTS, WORKLOAD(SELECTOR, ""));
+    patch = patches[1 - _i];
+    call("PATCH", DEPLOYMENTS "/w", 200, "{'spec':{'replicas':2}}");
+    assert_started(1, 1);
+    ASSERT_SHOWS(PODS, "a conflicting pod");
+    patch = SIDECAR("");
+    call("PATCH", DEPLOYMENTS "/w", 200, "{'spec':{'replicas':3}}");
+    assert_started(2, 2);
+}
+END_TEST
+
+START_TEST(a_new_label_affects_only_pods_that_have_no_node_yet)
+{
+    use_node_with_hostname_label();
+    POST(DEPLOYMENTS, WORKLOAD(SELECTOR, ""));
+    const char *url = first_of(PODS);
+    call("PATCH", url, 200, "{'metadata':{'labels':{'group':'a'}}}");
+    POST(PODS, "{'metadata':{'name':'p'},'spec':{'affinity':" AVOIDS_GROUP
+               ",'containers':[{'name':'c','image':'i'}]}}");
+    ASSERT_SHOWS(PODS "/p", "a conflicting pod");
+    call("PATCH", url, 200, "{'metadata':{'labels':{'group':null}}}");
+    ASSERT_SHOWS(PODS "/p", "\"ready\":true");
+    call("PATCH", url, 200, "{'metadata':{'labels':{'group':'a'}}}");
+    rig_turn(&rig, 5000);
+    ASSERT_SHOWS(PODS "/p", "\"ready\":true");
+    ASSERT_SHOWS(url, "\"ready\":true");
+}
+END_TEST
+
+START_TEST(preemption_uses_what_each_pod_was_admitted_with)
+{
+    use_node_with_hostname_label();
+    patch = ADD("/metadata/labels/group", "'a'");
+    POST("/apis/scheduling.k8s.io/v1/priorityclasses", "{'metadata':{'name':'high'},'value':9}");
+    hook("pods", "");
+    POST(DEPLOYMENTS, WORKLOAD(SELECTOR, ""));
+    patch = ADD("/spec/affinity", AVOIDS_GROUP) "," ADD("/spec/priorityClassName",
+                                                        "'high'") "," ADD("/spec/priority", "9");
+    call("PATCH", DEPLOYMENTS "/w", 200, "{'spec':{'replicas':2}}");
+    rig_turn(&rig, 3000);
+    ck_assert_uint_eq(count_items(PODS "?labelSelector=group"), 0);
+    assert_started(3, 1);
+}
+END_TEST
+
 START_TEST(no_client_writes_a_record)
 {
     hook("pods", "");
@@ -665,6 +778,11 @@ int main(void)
     tcase_add_test(tcase, an_editor_cannot_choose_the_image_of_a_privileged_gated_pod);
     tcase_add_test(tcase, a_namespace_can_require_user_namespaces);
     tcase_add_test(tcase, the_files_to_copy_are_validated);
+    tcase_add_loop_test(tcase, a_pod_waits_for_its_scheduler, 0, WORKLOADS_COUNT + 1);
+    tcase_add_test(tcase, a_pod_that_is_bound_to_a_missing_node_is_replaced);
+    tcase_add_loop_test(tcase, affinity_uses_what_each_pod_was_admitted_with, 0, 2);
+    tcase_add_test(tcase, a_new_label_affects_only_pods_that_have_no_node_yet);
+    tcase_add_test(tcase, preemption_uses_what_each_pod_was_admitted_with);
     tcase_add_test(tcase, no_client_writes_a_record);
     tcase_add_test(tcase, a_record_admits_no_other_template_with_its_hash);
     tcase_add_test(tcase, a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash);

@@ -540,7 +540,7 @@ START_TEST(gates_and_bindings_decide_when_a_pod_starts)
     static const char binding[] = "{'kind':'Binding','target':{'kind':'Node','name':'n1'}}";
     again("POST", APPS "/deployments?dryRun=All", WORKLOAD(SELECTOR, "'schedulerName':'other',"),
           201);
-    ck_assert_ptr_nonnull(strstr(response.head, "schedulerName: ignored"));
+    ck_assert_str_eq(field_text(response.json, "spec.template.spec.schedulerName"), "other");
     again("POST", PODS,
           POD("'schedulerName':'other','schedulingGates':[{'name':'a'},{'name':'b'}],"), 201);
     settle();

@@ -119,7 +119,8 @@ uint32_t admitter_rank(const struct reconcile_context *ctx,
                        const struct control_workload *workload);
 
 /* ---- admitter/gates.c */
-/* Creates the Pod of a gated record, and writes a new record once the gates are removed. */
+/* Creates the Pod of a gated record, and writes a new record once the gates are removed or the
+ * pod is bound. Deletes a pod that is bound to a missing node. */
 void gates_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                      uint32_t ordinal, const struct admission_record *record);
 

@@ -249,7 +249,10 @@ bool admission_why(const struct control *control, const struct control_view *vie
     } else if (!is_fresh) {
         buf_append_text(why, "waiting for admission webhooks and policies");
     } else if (record.is_gated) {
-        buf_append_text(why, "waiting for the pod's schedulingGates to be removed");
+        buf_append_text(why, model_pod_hold_of(model_admitted_template(record.workload)) ==
+                                     MODEL_HOLD_GATES
+                                 ? "waiting for the pod's schedulingGates to be removed"
+                                 : "waiting for the scheduler in schedulerName to bind the pod");
     } else {
         return false;
     }

@@ -95,6 +95,8 @@ static bool reuse_previous(const struct reconcile_context *ctx, struct control_w
         record = used;
     if (is_found ? record.is_gated : used_id != 0 || history.has_record)
         return false;
+    if (model_admitted_binding(record.workload).size_bytes > 0)
+        return false; /* The scheduler must choose a node for each pod. */
     if (!is_found && !find_unrecorded_digest(ctx, workload, history, record.digest))
         return false;
     record.name = name;
@@ -285,7 +287,7 @@ static void accept_pod(const struct reconcile_context *ctx, struct control_workl
     record.workload = bytes_of_buf(&body);
     if (pod.size_bytes == 0)
         memcpy(record.digest, review->digest, sizeof(record.digest));
-    record.has_pod = model_pod_hold_of(pod) == MODEL_HOLD_GATES;
+    record.has_pod = model_pod_hold_of(pod) != MODEL_HOLD_NONE;
     memcpy(record.pod_uid, review->pod_uid, sizeof(record.pod_uid));
     if (!admitter_write(ctx, workload, review->ordinal, &record)) {
         fail(ctx, workload, review, "the admitted pod cannot be stored; see the agent's log");

@@ -91,7 +91,7 @@ static enum grant grant_of(const struct reconcile_context *ctx, struct control_w
     if (!admission_find_fresh(ctx->control, ctx->view->store, workload, ordinal, template_hash,
                               &record))
         return GRANT_NONE;
-    if (record.is_gated)
+    if (record.has_pod)
         gates_reconcile(ctx, workload, ordinal, &record);
     return record.is_gated ? GRANT_GATED : GRANT_FULL;
 }

@@ -21,7 +21,7 @@ struct admission_record {
     struct record_name name;
     uint64_t mutation;     /* A nonzero hash of the mutated template; 0 if it is unchanged. */
     struct bytes workload; /* The mutated workload (model/pod/admitted.h); empty if unchanged. */
-    bool is_gated;         /* The pod has schedulingGates. */
+    bool is_gated;         /* The pod has schedulingGates, or waits for another scheduler. */
     bool has_pod;          /* Clients know the pod as `pod_uid`, because it has or had gates. */
     uint8_t pod_uid[16];
     /* `model_admitted_digest` of the template that was admitted unchanged; or empty. */

@@ -26,8 +26,10 @@ void model_admitted_workload(struct bytes workload, uint64_t template_hash, stru
 bool model_admitted_is_mutated(const json_t *workload, uint64_t *ret_template_hash);
 /* Returns the pod template of any workload. */
 struct bytes model_admitted_template(struct bytes workload);
-/* Returns true if the template has schedulingGates. */
+/* Returns true if the template has schedulingGates, or waits for another scheduler. */
 bool model_admitted_is_gated(struct bytes workload);
+/* Returns the name of the node that another scheduler has chosen for the pod, or nothing. */
+struct bytes model_admitted_binding(struct bytes workload);
 /* Returns a hash of the fields that decide which nodes the workload's pods may run on. */
 uint64_t model_admitted_placement(struct bytes workload);
 

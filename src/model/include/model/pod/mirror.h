@@ -65,7 +65,7 @@ enum model_mirror_update {
 /* Appends what to store when a client replaces the mirror `before` by the validated Pod `after`. A
  * pod that its workload still selects keeps its controller reference. `workload` is empty if the
  * pod is terminating, and is then never released. Only its sizes (model/pod/sizes.h) and images can
- * change, and not the images of a Job's pod, unless it has schedulingGates and no node. The caller
+ * change, and not the images of a Job's pod, unless it is held (model/pod/scheduling.h). The caller
  * must validate a changed spec. */
 enum model_mirror_update model_pod_mirror_update(struct bytes before, struct bytes after,
                                                  const struct model_kind_info *kind,
