@@ -13,6 +13,7 @@
 #include "model/decode/ingress.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "model/object/scale_decision.h"
 #include "pod_facts.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
@@ -212,12 +213,16 @@ void record_member(struct api *api, uint64_t node)
 
 /* ---- Workloads */
 
-int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body)
+int64_t recorder_replicas(struct api *api, const struct model_kind_info *kind,
+                          const struct core_object *object)
 {
     if (!kind->scalable || kind->is_custom)
         return -1;
-    json_auto_t *json = slice_parse(slice_member(slice_from_member(body, "spec"), "replicas"));
-    return json_is_integer(json) ? json_integer_value(json) : -1;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object decision;
+    return model_decision_key(object->key, key) && core_object(api->host.core, key, &decision)
+               ? model_effective_replicas(decision.body, object->body)
+               : model_stored_replicas(object->body);
 }
 
 static void emit_workload(struct api *api, const struct core_object *object, bool warning,
@@ -342,7 +347,7 @@ void record_user_write(struct api *api, const struct model_kind_info *kind,
 {
     if (api_kind(kind)->ports_taken != NULL)
         emit_port_taken(api, kind, object);
-    int64_t after = recorder_replicas(kind, object->body);
+    int64_t after = recorder_replicas(api, kind, object);
     if (after >= 0 && after != before)
         emit_scaled(api, object, before, after);
     if (model_kind_is_workload(kind))

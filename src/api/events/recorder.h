@@ -17,7 +17,8 @@ boot_ms_t recorder_deadline(const struct api *api);
 void record_assignment(struct api *api, struct bytes pod_uid);
 void record_member(struct api *api, uint64_t node);
 /* Returns spec.replicas of a stored workload, or -1 if it has none. */
-int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body);
+int64_t recorder_replicas(struct api *api, const struct model_kind_info *kind,
+                          const struct core_object *object);
 /* Records Events for a user's write, and starts checking that the workload's pods get scheduled.
  * `before` is the previous replica count, or -1 for a new workload. */
 void record_user_write(struct api *api, const struct model_kind_info *kind,

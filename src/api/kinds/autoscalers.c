@@ -3,12 +3,12 @@
 
 #include <string.h>
 
-#include "base/json_foreach.h"
 #include "custom/definitions.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
+#include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "scale.h"
 
@@ -50,12 +50,36 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
     return true;
 }
 
-/* Fills in the autoscaler's status from `target`, the Scale of the scaled object. Transition
- * times are not tracked, so the conditions date from the creation of the autoscaler or of its first
- * decision. */
-static void fill_status(struct api *api, const json_t *target, const char *key,
-                        wall_ms_t created_wall_ms, json_t *status)
+static bool is_of_rival(struct api *api, const struct core_object *autoscaler,
+                        struct bytes decision)
 {
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct core_object rival;
+    return model_owners_of(decision, owners) > 0 && strcmp(owners[0].key, autoscaler->key) != 0 &&
+           model_key_kind(owners[0].key) == model_key_kind(autoscaler->key) &&
+           core_object(api->host.core, owners[0].key, &rival);
+}
+
+static void show_decision(struct api *api, const struct core_object *decision, json_t *status)
+{
+    json_auto_t *json = present_body(api, decision);
+    const json_t *failure = field_at(json, "spec.failure");
+    buf_auto_t reason = BUF_INIT;
+    buf_printf(&reason, "FailedGet%sMetric", field_text(failure, "type"));
+    (void)json_object_set(status, "currentMetrics", field_at(json, "spec.currentMetrics"));
+    (void)present_condition(
+        status, "ScalingActive", failure == NULL,
+        failure == NULL ? "ValidMetricFound" : buf_text(&reason), field_text(json, "spec.reason"),
+        (wall_ms_t)field_number(failure, "since", (int64_t)decision->created_wall_ms));
+}
+
+/* Fills in the autoscaler's status from `target`, the Scale of the scaled object. Only a failed
+ * metric has a transition time. Other conditions date from the creation of the autoscaler or of its
+ * first decision. */
+static void fill_status(struct api *api, const json_t *target, const char *key,
+                        const struct core_object *autoscaler, json_t *status)
+{
+    const wall_ms_t created_wall_ms = autoscaler->created_wall_ms;
     struct core_object decision;
     int64_t wanted = field_number(target, "spec.replicas", 1);
     (void)json_object_set_new(status, "currentReplicas",
@@ -69,24 +93,16 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
                                 created_wall_ms);
         return;
     }
-    if (!autoscaled_decision(api, key, &decision)) {
+    const bool has_decision = autoscaled_decision(api, key, &decision);
+    if (has_decision && is_of_rival(api, autoscaler, decision.body))
+        (void)present_condition(status, "ScalingActive", false, "AmbiguousSelector",
+                                "another autoscaler controls the same target", created_wall_ms);
+    else if (has_decision)
+        show_decision(api, &decision, status);
+    else
         (void)present_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
                                 "no metrics are available for the target's pods yet",
                                 created_wall_ms);
-        return;
-    }
-    json_auto_t *json = present_body(api, &decision);
-    json_t *metrics = field_at(json, "spec.currentMetrics");
-    bool known = false;
-    buf_auto_t failure = BUF_INIT;
-    JSON_ARRAY_FOREACH (metric, metrics)
-        known =
-            known || json_object_size(json_object_get(model_metric_source(metric), "current")) > 0;
-    buf_printf(&failure, "FailedGet%sMetric", field_text(json_array_get(metrics, 0), "type"));
-    (void)json_object_set(status, "currentMetrics", metrics);
-    (void)present_condition(status, "ScalingActive", known,
-                            known ? "ValidMetricFound" : buf_text(&failure),
-                            field_text(json, "spec.reason"), decision.created_wall_ms);
 }
 
 json_t *autoscaler_status(struct api *api, const struct core_object *object)
@@ -96,7 +112,7 @@ json_t *autoscaler_status(struct api *api, const struct core_object *object)
     struct model_key own;
     if (model_key_parse(object->key, &own) &&
         autoscaled_find(api, own.namespace_name, field_at(json, "spec.scaleTargetRef"), &target)) {
-        fill_status(api, target.scale, target.key, object->created_wall_ms, status);
+        fill_status(api, target.scale, target.key, object, status);
         json_decref(target.scale);
     } else {
         (void)present_condition(status, "AbleToScale", false, "FailedGetScale",

@@ -26,7 +26,7 @@ void scaled_enrich(struct api *api, const struct core_object *object, json_t *js
     if (!autoscaled_decision(api, object->key, &decision))
         return;
     uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
-    uint32_t decided = model_decided_replicas(decision.body, replicas);
+    uint32_t decided = model_effective_replicas(decision.body, object->body);
     (void)json_object_set_new(spec, "replicas", json_integer(decided));
     if (decided == 0 && replicas > 0)
         autoscaled_mark_idle(json, json_sprintf("%u", replicas));
@@ -35,10 +35,8 @@ void scaled_enrich(struct api *api, const struct core_object *object, json_t *js
 bool autoscaled_is_idle(struct api *api, const char *key)
 {
     struct core_object target, decision;
-    return core_object(api->host.core, key, &target) &&
-           !model_spec_is_zero(target.body, "replicas") &&
-           autoscaled_decision(api, key, &decision) &&
-           model_spec_is_zero(decision.body, "replicas");
+    return core_object(api->host.core, key, &target) && autoscaled_decision(api, key, &decision) &&
+           model_is_idle(decision.body, target.body);
 }
 
 /* Enough for thousands of workloads. */

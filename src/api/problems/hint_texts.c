@@ -155,6 +155,15 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_JOB_DEADLINE] = "Raise activeDeadlineSeconds in the Job's manifest. Remove the failed "
                           "Job with `shoal delete {object}`.",
 
+    /* Autoscalers */
+    [HINT_AUTOSCALER_TARGET] = "Correct scaleTargetRef with `shoal edit {object}`. If the "
+                               "autoscaler is not needed, run `shoal delete {object}`.",
+    [HINT_AUTOSCALER_REQUEST] =
+        "Utilization is a percentage of the request, so set resources.requests in the target's "
+        "containers. `shoal describe {object}` names the target.",
+    [HINT_AUTOSCALER_METRIC] = "Check the name and the source of each metric. `shoal describe "
+                               "{object}` shows which have no value.",
+
     /* Problems with a memory */
     [HINT_REPEATED_CRASHES] =
         "Read why the container exited with `shoal logs {other} -c {container} -n {namespace} "

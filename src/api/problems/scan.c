@@ -44,6 +44,7 @@ static const struct stage {
     {.kind = &model_kind_replicaset, .diagnose = diagnose_workload},
     {.kind = &model_kind_replicationcontroller, .diagnose = diagnose_workload},
     {.run = attribute_clients},
+    {.kind = &model_kind_horizontalpodautoscaler, .diagnose = diagnose_autoscaler},
     {.kind = &model_kind_job, .diagnose = diagnose_workload},
     {.kind = &model_kind_cronjob, .diagnose = diagnose_schedule},
     {.kind = &model_kind_pipeline, .diagnose = diagnose_schedule},

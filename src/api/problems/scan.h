@@ -149,6 +149,10 @@ void diagnose_workload(struct problem_scan *scan, const struct core_object *obje
  * as their database, is unavailable because of it. Call it after `diagnose_workload`. */
 void attribute_clients(struct problem_scan *scan);
 
+/* ---- autoscaling.c */
+void diagnose_autoscaler(struct problem_scan *scan, const struct core_object *object,
+                         struct finding base);
+
 /* ---- volumes.c */
 void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base);
 

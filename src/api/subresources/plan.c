@@ -2,6 +2,7 @@
  * affect its pods. */
 #include "resource/resource.h"
 #include "subresources.h"
+#include "write/scale_basis.h"
 #include "write/write.h"
 
 static bool read_planned(struct write *write)
@@ -26,6 +27,7 @@ void plan_handle(struct api_request *request, const struct resource_path *path)
     static const struct write_stage stages[] = {
         {WRITE_READING, read_planned},
         {WRITE_VALIDATING, write_validate},
+        {WRITE_VALIDATING, scale_basis_record},
         {WRITE_VALIDATING, respond_plan},
         WRITE_STAGES_END,
     };

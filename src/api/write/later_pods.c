@@ -261,11 +261,6 @@ static bool autoscaler_is_allowed(struct api_request *request, const char *key,
         api->host.core,
         model_key_prefix(&model_kind_horizontalpodautoscaler, workload->key.namespace_name, text),
         find_autoscaler, &search);
-    /* A decision stays when its autoscaler gets another target. */
-    if (search.key.size_bytes == 0 && model_decision_key(key, text) &&
-        model_decided_replicas(object_body(api, text), 1) >
-            (search.replicas > 1 ? search.replicas : 1))
-        buf_printf(&search.key, "the autoscaler that owns %s", text);
     bool allowed = search.key.size_bytes == 0;
     if (!allowed)
         respond_failure(request, 403, "Forbidden", NULL,

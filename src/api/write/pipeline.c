@@ -13,6 +13,7 @@
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
 #include "quarantine.h"
+#include "scale_basis.h"
 #include "strategies/strategies.h"
 #include "write.h"
 
@@ -179,6 +180,7 @@ static const struct write_stage validation_stages[] = {
     {WRITE_VALIDATING, authors_record},
     {WRITE_VALIDATING, record_object_managers},
     {WRITE_VALIDATING, finish_object},
+    {WRITE_VALIDATING, scale_basis_record},
     {WRITE_VALIDATING, set_body},
     {WRITE_VALIDATING, protect_builtin},
     {WRITE_VALIDATING, divert_generated},

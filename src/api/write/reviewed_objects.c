@@ -269,8 +269,8 @@ static void choose_uid(struct write *write, uint8_t ret_uid[static 16])
     memcpy(ret_uid, write->core_request.new_uid, 16);
 }
 
-/* Clients read an autoscaler's replica count. A count that is written takes effect when the
- * autoscaler is deleted, so admission must see it. */
+/* Clients read an autoscaler's replica count. The stored count of an idle workload takes effect
+ * when the autoscaler is deleted, so admission must see it. */
 static void show_written_replicas(struct bytes before, struct bytes after, json_t *shown)
 {
     const struct bytes replicas = slice_member(slice_from_member(after, "spec"), "replicas");

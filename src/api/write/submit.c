@@ -246,7 +246,7 @@ static bool record_base(struct write *write)
         return true;
     const bool exists = core_raw_object(write->api->host.core, write->key, &current);
     write->replicas_before = exists && !quarantine_shows_raw(write->api, &current)
-                                 ? recorder_replicas(kind, current.body)
+                                 ? recorder_replicas(write->api, kind, &current)
                                  : -1;
     write->revision_before = applied_revision(write);
     write->is_first_store =

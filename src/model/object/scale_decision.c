@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 
 bool model_decision_name(const struct model_key *target,
@@ -59,13 +58,48 @@ bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEX
     return false;
 }
 
-uint32_t model_decided_replicas(struct bytes body, uint32_t replicas)
+/* The upper limit leaves room to raise a basis. */
+static int64_t read_count(struct bytes body, const char *parent, const char *name, int64_t absent)
 {
-    if (body.size_bytes == 0 || replicas == 0)
-        return replicas;
-    json_auto_t *json = model_body_parse(body);
-    int64_t decided = field_number(json, "spec.replicas", -1);
-    return decided >= 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+    json_auto_t *json = slice_parse(slice_member(slice_from_member(body, parent), name));
+    const int64_t count = json_is_integer(json) ? json_integer_value(json) : -1;
+    return count >= 0 && count < INT64_MAX ? count : absent;
+}
+
+uint32_t model_stored_replicas(struct bytes workload)
+{
+    return (uint32_t)read_count(workload, "spec", "replicas", 1);
+}
+
+int64_t model_scale_basis(struct bytes workload)
+{
+    return read_count(workload, "shoal", "basis", model_stored_replicas(workload));
+}
+
+int64_t model_decision_basis(struct bytes decision, int64_t absent)
+{
+    return read_count(decision, "spec", "basis", absent);
+}
+
+uint32_t model_decided_replicas(struct bytes decision, int64_t basis, uint32_t replicas)
+{
+    const int64_t decided = read_count(decision, "spec", "replicas", replicas);
+    const int64_t from = model_decision_basis(decision, basis);
+    /* A decision may arrive before the version of the workload from which it was made. */
+    const bool applies = from == basis || (from > basis && from >= MODEL_BASIS_ORDERED_MIN);
+    return applies && replicas > 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+}
+
+uint32_t model_effective_replicas(struct bytes decision, struct bytes workload)
+{
+    return model_decided_replicas(decision, model_scale_basis(workload),
+                                  model_stored_replicas(workload));
+}
+
+bool model_is_idle(struct bytes decision, struct bytes workload)
+{
+    return model_spec_is_zero(decision, "replicas") && model_stored_replicas(workload) > 0 &&
+           model_effective_replicas(decision, workload) == 0;
 }
 
 bool model_spec_is_zero(struct bytes body, const char *field)

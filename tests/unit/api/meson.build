@@ -11,7 +11,7 @@ foreach name, suite : {'list': 'unit', 'list_text': 'unit', 'watch': 'unit', 'wa
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       include_directories: include_directories('../../../src/api'), c_args: gnu_source), suite: suite, timeout: 120)
 endforeach
-foreach name : ['calls', 'coordination', 'computed_status', 'credentials', 'escalation', 'events', 'floating', 'lease_writes', 'log_history', 'matrix', 'namespaces', 'pod_admission', 'proxy', 'relay', 'requests', 'status', 'storage_classes', 'streams', 'validation', 'volumes', 'write_stages']
+foreach name : ['calls', 'coordination', 'computed_status', 'credentials', 'escalation', 'events', 'floating', 'lease_writes', 'log_history', 'matrix', 'namespaces', 'pod_admission', 'proxy', 'relay', 'requests', 'scaling', 'status', 'storage_classes', 'streams', 'validation', 'volumes', 'write_stages']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       link_args: name in ['escalation', 'pod_admission'] ? ['-Wl,--wrap=hash64'] : [],

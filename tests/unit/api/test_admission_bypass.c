@@ -317,10 +317,13 @@ START_TEST(an_abandoned_decision_does_not_escape_the_quota)
     send_as(tenant, "PATCH", AUTOSCALERS "/h", "{'spec':{'scaleTargetRef':{'name':'x'}}}", 200);
     settle();
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 403);
-    send_as(NULL, "PUT", DEPLOYMENTS "/w", restrictions[0].workload, 403);
     send_as(tenant, "DELETE", AUTOSCALERS "/h", "{'propagationPolicy':'Orphan'}", 200);
     settle();
+    send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 403);
+    /* The administrator's count overrides the tenant's decision, and frees the quota. */
     send_as(NULL, "PUT", DEPLOYMENTS "/w", restrictions[0].workload, 200);
+    send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 201);
+    send_as(tenant, "GET", DEPLOYMENTS "/w", NULL, 200);
     ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 1);
 }
 END_TEST

@@ -2,8 +2,6 @@
  * coordinator, which decides the replica count (proto/placement.md 8). */
 #include "autoscaler.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
@@ -14,9 +12,6 @@
 #include "model/units/quantity.h"
 #include "usage_cache.h"
 
-/* Minimum interval between writes of an unchanged scaling decision, which only refresh the
- * displayed metrics. Every write goes to all nodes. */
-#define SHOW_AGAIN_MS 60000
 /* How long pods may take to start in a workload without progressDeadlineSeconds. This is the
  * default of that field. */
 #define START_SECONDS_MAX 600
@@ -24,16 +19,6 @@
 static const json_t *member(const json_t *json, const char *first, const char *second)
 {
     return json_object_get(json_object_get(json, first), second);
-}
-
-const struct store_object *autoscaler_counted(const struct store *store,
-                                              const struct store_object *autoscaler,
-                                              const json_t *metric)
-{
-    const json_t *described = member(metric, "object", "describedObject");
-    return described != NULL && !model_metric_needs_adapter(metric)
-               ? scale_reference_find(store, autoscaler, described, "v1")
-               : NULL;
 }
 
 /* ---- Reporting usage and request rates */
@@ -258,15 +243,15 @@ static struct scaling_spec spec_of(const json_t *json)
 /* ---- Deciding */
 
 /* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
- * down. */
+ * down. As in Kubernetes, it is a failure only if it does that, or if no metric is known. */
 static uint32_t propose(const struct object_view *view, const json_t *metrics,
                         const struct scale_target *target, const struct model_workload *workload,
-                        const struct scaling_spec *scaling, uint32_t current,
+                        const struct scaling_spec *scaling, uint32_t current, bool is_unready,
                         struct decision *decision)
 {
     const struct metric_context ctx = {
         .view = view, .target = target, .workload = workload, .replicas = current};
-    uint32_t most = 0;
+    int64_t most = -1;
     JSON_ARRAY_FOREACH (metric, metrics) {
         struct metric_value value;
         if (model_metric_needs_adapter(metric))
@@ -276,52 +261,27 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
                                &value);
         else
             metric_of_pods(&ctx, metric, &value);
-        uint32_t replicas =
-            value.load.target > 0 ? scaling_propose(&value.load, current, scaling) : current;
-        if (value.unknown != NULL)
+        if (value.unknown == NULL) {
+            const uint32_t replicas =
+                value.load.target > 0 ? scaling_propose(&value.load, current, scaling) : current;
+            most = replicas > most ? replicas : most;
+        } else if (decision->cause == NULL) {
             decision->reason = value.unknown;
-        most = replicas > most ? replicas : most;
+            decision->failed_type = json_text(json_object_get(metric, "type"));
+            decision->cause = value.lacks_request ? MODEL_CAUSE_NO_REQUEST
+                              : is_unready        ? MODEL_CAUSE_NO_READY_POD
+                                                  : MODEL_CAUSE_NO_VALUE;
+        }
         (void)json_array_append_new(decision->metrics, value.shown);
     }
-    return most;
+    if (most >= current)
+        decision->cause = NULL;
+    return decision->cause != NULL || most < 0 ? current : (uint32_t)most;
 }
 
 static bool is_coordinator(const struct object_view *view)
 {
     return object_coordinator(view->cluster, view->object) == view->control->config.node;
-}
-
-static bool is_to_be_written(const struct object_view *view, const struct store_object *before,
-                             const struct decision *decision, uint32_t current)
-{
-    if (before == NULL || decision->replicas != current)
-        return true;
-    /* Rewriting a count of 0 could overwrite a concurrent wake-up. */
-    if (current == 0 || !is_coordinator(view))
-        return false;
-    json_auto_t *json = model_body_parse(before->body);
-    bool same = json_equal(member(json, "spec", "currentMetrics"), decision->metrics) == 1;
-    /* An earlier decision about a custom object must not apply later. */
-    bool is_outdated =
-        decision->from_replicas > 0 && number(json_object_get(json, "spec"), "replicas") != current;
-    wall_ms_t written_wall_ms = store_written_wall_ms(view->store, view->now, before->version.hlc);
-    return is_outdated || (!same && written_wall_ms + SHOW_AGAIN_MS <= view->now.wall_ms);
-}
-
-json_t *autoscaler_document(const char *target_key, const struct decision *decision)
-{
-    char name[MODEL_NAME_CHARS_MAX + 1], node[17];
-    struct model_key target;
-    if (!model_key_parse(target_key, &target) || !model_decision_name(&target, name))
-        return NULL;
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, decision->node);
-    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:I, s:o*, s:s, s:O*, s:s*}}", "apiVersion",
-                     "shoal.dev/v1", "kind", "ScaleDecision", "metadata", "name", name, "namespace",
-                     target.namespace_name, "spec", "replicas", (json_int_t)decision->replicas,
-                     "fromReplicas",
-                     decision->from_replicas > 0 ? json_integer(decision->from_replicas) : NULL,
-                     "reason", decision->reason, "currentMetrics", decision->metrics, "node",
-                     decision->node != 0 ? node : NULL);
 }
 
 struct target_readiness {
@@ -360,26 +320,23 @@ static void decide(const struct object_view *view, const struct object_writer *w
                    const json_t *json, const struct scale_target *target,
                    const struct model_workload *workload)
 {
-    char decision_key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!model_decision_key(target->object->key, decision_key))
-        return;
-    const struct store_object *before = store_object(view->store, decision_key);
     const struct scaling_spec scaling = spec_of(json);
     uint32_t current =
         target->is_custom
             ? target->custom_replicas
-            : model_decided_replicas(before != NULL ? before->body : (struct bytes){.data = NULL},
-                                     workload->replicas);
+            : model_effective_replicas(workload_decision(view->store, target->object->key),
+                                       target->object->body);
     struct decision decision = {
         .from_replicas = target->custom_replicas, .reason = "", .metrics = json_array()};
-    uint32_t proposal = propose(view, member(json, "spec", "metrics"), target, workload, &scaling,
-                                current, &decision);
+    struct target_readiness readiness = {.ready_node = 0};
+    scale_target_each_brief(target, view->store, note_readiness, &readiness);
+    uint32_t proposal =
+        propose(view, member(json, "spec", "metrics"), target, workload, &scaling, current,
+                readiness.ready_node == 0 && target->workloads_count > 0, &decision);
     if (!is_coordinator(view))
         proposal = current; /* Any metrics that this node still has are out of date. */
     struct scaling_history *history =
         autoscalers_history(view->autoscalers, view->object->uid, view->now.boot_ms);
-    struct target_readiness readiness = {.ready_node = 0};
-    scale_target_each_brief(target, view->store, note_readiness, &readiness);
     const bool is_starting = current > 0 && (readiness.ready_node == 0 || readiness.has_unready);
     if (scaling_awaits_start(history, view->now.boot_ms, is_starting, start_ms_max_of(workload)) &&
         proposal == 0 && current > 0)
@@ -389,8 +346,7 @@ static void decide(const struct object_view *view, const struct object_writer *w
         decision.reason = reason_of(decision.replicas, current);
     if (decision.replicas == 0)
         decision.node = readiness.ready_node;
-    if (is_to_be_written(view, before, &decision, current))
-        object_write(writer, autoscaler_document(target->object->key, &decision), false);
+    decision_write(writer, view->object, target->object, &decision, current);
     json_decref(decision.metrics);
 }
 

@@ -12,14 +12,15 @@ struct decision {
     const char *reason;
     json_t *metrics; /* The metrics as shown to users; may be NULL. */
     uint64_t node;   /* See `model_decided_node`. */
+    /* The type of a metric without which the autoscaler cannot work, and a MODEL_CAUSE; or NULL. */
+    const char *failed_type, *cause;
 };
 
-/* Returns the Ingress or Service whose requests the proxies count for a MetricSpec, or NULL. */
-const struct store_object *autoscaler_counted(const struct store *store,
-                                              const struct store_object *autoscaler,
-                                              const json_t *metric);
-/* Returns a new ScaleDecision, or NULL if `model_decision_key` fails for the target. */
-json_t *autoscaler_document(const char *target_key, const struct decision *decision);
+/* decisions.c: stores the decision, unless it has nothing new or another autoscaler scales
+ * `target`. `current` is the count before the decision. */
+void decision_write(const struct object_writer *writer, const struct store_object *autoscaler,
+                    const struct store_object *target, const struct decision *decision,
+                    uint32_t current);
 
 /* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. */
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,

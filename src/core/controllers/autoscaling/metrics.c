@@ -152,10 +152,12 @@ void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
     load->assumed = load->target > requested ? load->target : requested;
     *ret_value = (struct metric_value){.load = *load,
                                        .shown = shown_resource(resource, &counting, requested)};
+    ret_value->lacks_request = ctx->target->workloads_count > 0 && load->target == 0;
     if (ctx->target->workloads_count == 0)
         ret_value->unknown = "no pod matches the selector of the scale subresource";
-    else if (load->target == 0)
-        ret_value->unknown = "the containers have no request for the target resource";
+    else if (ret_value->lacks_request)
+        ret_value->unknown =
+            counting.is_memory ? "missing request for memory" : "missing request for cpu";
     else if (load->measured_count == 0)
         ret_value->unknown = "no pod metrics are available yet";
 }

@@ -21,6 +21,7 @@ struct metric_value {
     /* The metric as input for the scaling algorithm. `load.target` is 0 if unknown. */
     struct scaling_load load;
     const char *unknown; /* Why the metric is unknown; NULL if it is known. */
+    bool lacks_request;  /* It is unknown because the pods do not request the resource. */
     json_t *shown;       /* An entry for status.currentMetrics; owned by the caller. */
 };
 

@@ -8,6 +8,7 @@
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/scale_decision.h"
 #include "model/object/selectors.h"
 #include "model/object/status_register.h"
 
@@ -25,6 +26,16 @@ const struct store_object *scale_reference_find(const struct store *store,
         !model_key_set(&key, info->kind, own.namespace_name, field_text(reference, "name")))
         return NULL;
     return store_object(store, model_key_format(&key, text));
+}
+
+const struct store_object *autoscaler_counted(const struct store *store,
+                                              const struct store_object *autoscaler,
+                                              const json_t *metric)
+{
+    const json_t *described = field_at(metric, "object.describedObject");
+    return described != NULL && !model_metric_needs_adapter(metric)
+               ? scale_reference_find(store, autoscaler, described, "v1")
+               : NULL;
 }
 
 static void add_workload(struct scale_target *target, const struct store_object *workload)

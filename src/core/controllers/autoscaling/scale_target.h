@@ -23,6 +23,10 @@ const struct store_object *scale_reference_find(const struct store *store,
                                                 const struct store_object *autoscaler,
                                                 const json_t *reference,
                                                 const char *api_version_default);
+/* Returns the Ingress or Service whose requests the proxies count for a MetricSpec, or NULL. */
+const struct store_object *autoscaler_counted(const struct store *store,
+                                              const struct store_object *autoscaler,
+                                              const json_t *metric);
 
 /* `spec` is that of the autoscaler. Returns false, with nothing to free, if the target does not
  * exist or has no scale subresource. O(workloads in the namespace) for a custom object. */

@@ -9,6 +9,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "scale_target.h"
+#include "writes/writer.h"
 
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
                      const struct store_object *target)
@@ -17,8 +18,7 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
     const struct store_object *before =
         model_decision_key(target->key, key) ? store_object(ctx->view->store, key) : NULL;
     /* A node that is not synchronized could overwrite a higher count. */
-    if (before == NULL || !model_spec_is_zero(before->body, "replicas") ||
-        model_spec_is_zero(target->body, "replicas") || !ctx->view->may_heal)
+    if (before == NULL || !model_is_idle(before->body, target->body) || !ctx->view->may_heal)
         return;
     const struct decision decision = {
         .replicas = 1,
@@ -26,7 +26,12 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
         .metrics =
             slice_parse(slice_member(slice_from_member(before->body, "spec"), "currentMetrics")),
         .node = model_decided_node(before->body)};
-    object_create_owned(ctx, autoscaler, autoscaler_document(target->key, &decision));
+    struct object_outcome outcome = {.failed = false};
+    struct object_writer writer = {
+        .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
+    memcpy(writer.uid, autoscaler->uid, sizeof(writer.uid));
+    if (model_key_parse(autoscaler->key, &writer.key))
+        decision_write(&writer, autoscaler, target, &decision, 0);
     json_decref(decision.metrics);
     /* Send the decision straight to the node that will act on it, ahead of gossip. */
     if (member_of(ctx->view, decision.node) != NULL)

@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "claims/constraints.h"
 #include "control_internal.h"
+#include "model/object/scale_decision.h"
 #include "scheduling/scheduling.h"
 #include "workload/kept_slots.h"
 
@@ -129,7 +130,8 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
     json_t *pods = json_array();
     if (model_workload_decode(body, &spec, &ignored) < 0)
         return pods;
-    workload_apply_autoscaling(view->store, key, &spec);
+    spec.replicas = model_decided_replicas(workload_decision(view->store, key),
+                                           model_scale_basis(body), spec.replicas);
     struct control_workload workload = {.key = mem_strdup(key),
                                         .controller = controller_of(key),
                                         .spec = &spec,

@@ -36,7 +36,11 @@ struct bytes workload_decision(const struct store *store, const char *key)
 void workload_apply_autoscaling(const struct store *store, const char *key,
                                 struct model_workload *spec)
 {
-    spec->replicas = model_decided_replicas(workload_decision(store, key), spec->replicas);
+    const struct bytes decision = workload_decision(store, key);
+    const struct store_object *target = decision.size_bytes > 0 ? store_object(store, key) : NULL;
+    if (target != NULL)
+        spec->replicas =
+            model_decided_replicas(decision, model_scale_basis(target->body), spec->replicas);
 }
 
 bool version_decode(struct bytes body, uint64_t generation, struct version *ret_version)

@@ -141,14 +141,13 @@ static bool is_finished(const struct tally *tally, const struct store_object *st
            strcmp(field_condition(job, "Failed"), "True") == 0;
 }
 
-/* Returns the replicas that an autoscaler last chose for the workload `key`, or 1. The decision
- * stays when its autoscaler gets another target, even one that differs only in its API version. */
-static uint32_t decided_replicas(const struct tally *tally, const char *key)
+/* Returns the replicas that an autoscaler last chose for the workload, or 1. The decision stays
+ * when its autoscaler is deleted or gets another target. */
+static uint32_t decided_replicas(const struct tally *tally, const char *key, const json_t *object)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *decision =
-        model_decision_key(key, text) ? store_object(tally->view->store, text) : NULL;
-    return decision != NULL ? model_decided_replicas(decision->body, 1) : 1;
+    const int64_t basis =
+        field_number(object, "shoal.basis", field_number(object, "spec.replicas", 1));
+    return model_decided_replicas(workload_decision(tally->view->store, key), basis, 1);
 }
 
 static uint32_t pods_count(const struct tally *tally, const char *key, const json_t *object,
@@ -160,7 +159,7 @@ static uint32_t pods_count(const struct tally *tally, const char *key, const jso
         return 0;
     buf_printf(&target, "%s/%s", tally->info->name, field_text(object, "metadata.name"));
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
-    uint32_t decided = tally->info->scalable ? decided_replicas(tally, key) : 0;
+    uint32_t decided = tally->info->scalable ? decided_replicas(tally, key, object) : 0;
     count = decided > count ? decided : count;
     return scaled > count ? (uint32_t)scaled : count;
 }

@@ -350,13 +350,13 @@ static void note_child(void *context, const char *child)
 }
 
 /* An autoscaler's decision, a PodAdmission and a JobProgress object are never orphaned. No user
- * could delete them, and a decision would keep overriding the replicas. */
-static bool stays_with(const char *owner_key, const char *key)
+ * could delete them. */
+static bool stays_with_owner(const char *key)
 {
-    const struct model_kind_info *owner = model_key_kind(owner_key), *kind = model_key_kind(key);
+    const struct model_kind_info *kind = model_key_kind(key);
     uint8_t uid[16];
     return records_workload_of(key, uid) || kind == &model_kind_jobprogress ||
-           (owner != NULL && owner->autoscales && kind != NULL && !kind->writable);
+           kind == &model_kind_scaledecision;
 }
 
 void control_disown(struct control *control, const struct control_view *view, const char *owner_key,
@@ -367,7 +367,7 @@ void control_disown(struct control *control, const struct control_view *view, co
     for (size_t i = 0; i < children.count; i++) {
         const struct store_object *object = store_object(view->store, children.keys[i]);
         buf_auto_t body = BUF_INIT;
-        if (object != NULL && !stays_with(owner_key, object->key)) {
+        if (object != NULL && !stays_with_owner(object->key)) {
             model_remove_owner(object->body, owner_uid, &body);
             (void)output->write_object(
                 output->context, &(struct control_write){.key = children.keys[i],

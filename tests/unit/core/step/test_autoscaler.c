@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
@@ -263,13 +264,50 @@ START_TEST(scaling_to_zero_disables_autoscaling)
     put_deployment(0);
     (void)run(290, 2);
     ck_assert_uint_eq(pods_count(), 0);
-    put_deployment(1); /* The earlier decision applies again. */
+    put_deployment(1);
+    cluster_run(&c, 1000);
+    ck_assert_uint_eq(pods_count(), 1);
     (void)run(290, 6);
     ck_assert_uint_eq(pods_count(), 6);
     (void)cluster_write(&c, 1, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
     (void)run(290, 2);
-    ck_assert(!cluster_has(&c, 2, DECISION)); /* The user's replica count applies again. */
-    ck_assert_uint_eq(pods_count(), 1);
+    ck_assert_uint_eq(pods_count(), 6);
+    (void)cluster_write(&c, 1, CORE_DELETE, DEPLOYMENT, "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 5000);
+    ck_assert(!cluster_has(&c, 2, DECISION));
+}
+END_TEST
+
+/* The other side decides later, but has not seen the edit. */
+START_TEST(a_decision_from_a_partition_does_not_undo_an_edit)
+{
+    cluster_cut(&c, 0, 2, true);
+    cluster_cut(&c, 1, 2, true);
+    cluster_run(&c, 20000);
+    put_deployment(3);
+    cluster_run(&c, 20000);
+    for (int step = 0; step < 3; step++) {
+        struct wire_pod_usage use = {.cpu_milli = 5000};
+        memcpy(use.pod_uid, c.peers[2].pods[0].uid, sizeof(use.pod_uid));
+        const struct wire_usage usage = {.usages = &use, .usages_count = 1};
+        cluster_step(&c, 2, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+        cluster_run(&c, STEP_MS);
+    }
+    cluster_run(&c, 4 * STEP_MS); /* The usage expires. */
+    ck_assert_uint_eq(c.peers[2].pods_count, 8);
+    cluster_cut(&c, 0, 2, false);
+    cluster_cut(&c, 1, 2, false);
+    cluster_run(&c, 90000);
+    ck_assert_uint_eq(pods_count(), 3);
+}
+END_TEST
+
+START_TEST(a_decision_may_arrive_before_its_basis)
+{
+    const struct bytes decision =
+        bytes_of_string("{\"spec\":{\"basis\":5000000000,\"replicas\":7}}");
+    ck_assert_uint_eq(model_decided_replicas(decision, 2, 2), 7);
+    ck_assert_uint_eq(model_decided_replicas(decision, 5000000001, 2), 2);
 }
 END_TEST
 
@@ -285,6 +323,8 @@ int main(void)
     tcase_add_test(tcase, replicas_follow_an_external_metric);
     tcase_add_test(tcase, the_next_coordinator_takes_over);
     tcase_add_test(tcase, scaling_to_zero_disables_autoscaling);
+    tcase_add_test(tcase, a_decision_from_a_partition_does_not_undo_an_edit);
+    tcase_add_test(tcase, a_decision_may_arrive_before_its_basis);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

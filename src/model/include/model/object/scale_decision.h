@@ -1,6 +1,6 @@
 /* An autoscaler stores its replica count in a separate ScaleDecision object, so that controllers
- * never modify user-written objects. The decision overrides the target's `replicas`, unless a user
- * has scaled the target to 0. */
+ * never modify user-written objects. The decision overrides the target's `replicas`, until a user
+ * chooses another count (ADR 0257). */
 #ifndef SHOAL_MODEL_OBJECT_SCALE_DECISION_H
 #define SHOAL_MODEL_OBJECT_SCALE_DECISION_H
 
@@ -16,14 +16,31 @@ bool model_decision_name(const struct model_key *target,
 bool model_decision_key(const char *target, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Builds the target's key from a ScaleDecision's key. Returns false for any other key. */
 bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEXT_BYTES_MAX]);
-/* Returns the effective replica count. `body` is the canonical ScaleDecision, or empty if there is
- * none. */
-uint32_t model_decided_replicas(struct bytes body, uint32_t replicas);
+/* A workload's basis identifies the last choice of a count by a user. It is `shoal.basis`, which
+ * clients neither see nor write, or else the stored count. Values from this one on are ordered. */
+#define MODEL_BASIS_ORDERED_MIN ((int64_t)1 << 32)
+/* Here and below, both bodies are canonical, and `decision` is empty if there is none. */
+int64_t model_scale_basis(struct bytes workload);
+/* Returns the basis from which the decision was made, or `absent`. */
+int64_t model_decision_basis(struct bytes decision, int64_t absent);
+/* Returns the decision's count, or `replicas` if that is 0 or a user has overridden the decision.
+ */
+uint32_t model_decided_replicas(struct bytes decision, int64_t basis, uint32_t replicas);
+uint32_t model_stored_replicas(struct bytes workload);
+uint32_t model_effective_replicas(struct bytes decision, struct bytes workload);
+/* Returns true if the autoscaler, and not a user, has scaled the workload to zero. */
+bool model_is_idle(struct bytes decision, struct bytes workload);
 /* Returns true if the canonical `body` has a `spec.FIELD` of 0. */
 bool model_spec_is_zero(struct bytes body, const char *field);
 /* Returns the node that should run the target's first pod, because it ran the last one before the
  * target was scaled to zero. Returns 0 if there is none. */
 uint64_t model_decided_node(struct bytes body);
+
+/* A decision that lacked a metric has "failure": {"type", "cause", "since"}, with the type of that
+ * metric, one of these causes, and the time in milliseconds. */
+#define MODEL_CAUSE_NO_REQUEST   "NoRequest"
+#define MODEL_CAUSE_NO_READY_POD "NoReadyPod"
+#define MODEL_CAUSE_NO_VALUE     "NoValue"
 
 /* Clients see `replicas: 0` in a target that its autoscaler has scaled to zero. Writing that back
  * must not count as the user's choice, so they also see this annotation with the stored count. */

@@ -1,0 +1,63 @@
+/* The problem of an autoscaler that cannot work. */
+#include <stdio.h>
+#include <string.h>
+
+#include "kinds/kinds.h"
+#include "lookup/lookup.h"
+#include "model/encoding/json_field.h"
+#include "model/object/scale_decision.h"
+#include "scan.h"
+
+/* The first value of a metric takes up to three periods of 15 s. */
+#define METRIC_PATIENCE_MS 60000
+
+static const struct problem_type autoscaler_inactive = {
+    "AutoscalerInactive", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_AUTOSCALER_METRIC};
+
+/* Returns HINT_NONE if the metric may still arrive. Unready pods are the workload's problem. */
+static enum hint hint_of_metric(struct problem_scan *scan, const struct core_object *object,
+                                const char *namespace_name)
+{
+    struct autoscaled target;
+    struct core_object decision;
+    json_auto_t *autoscaler = present_body(scan->api, object);
+    if (!autoscaled_find(scan->api, namespace_name, field_at(autoscaler, "spec.scaleTargetRef"),
+                         &target))
+        return HINT_NONE;
+    json_decref(target.scale);
+    json_auto_t *json = autoscaled_decision(scan->api, target.key, &decision)
+                            ? present_body(scan->api, &decision)
+                            : NULL;
+    const char *cause = field_text(json, "spec.failure.cause");
+    const wall_ms_t since_wall_ms =
+        (wall_ms_t)field_number(json, "spec.failure.since", (int64_t)object->created_wall_ms);
+    if (strcmp(cause, MODEL_CAUSE_NO_REQUEST) == 0)
+        return HINT_AUTOSCALER_REQUEST;
+    return strcmp(cause, MODEL_CAUSE_NO_READY_POD) != 0 &&
+                   since_wall_ms + METRIC_PATIENCE_MS <= scan_now_wall_ms(scan)
+               ? HINT_AUTOSCALER_METRIC
+               : HINT_NONE;
+}
+
+void diagnose_autoscaler(struct problem_scan *scan, const struct core_object *object,
+                         struct finding base)
+{
+    char title[MODEL_KEY_TEXT_BYTES_MAX];
+    buf_auto_t message = BUF_INIT;
+    json_auto_t *status = autoscaler_status(scan->api, object);
+    const json_t *condition = field_find(field_at(status, "conditions"), "status", "False");
+    const char *reason = field_text(condition, "reason");
+    if (condition == NULL || strcmp(reason, "ScalingDisabled") == 0)
+        return;
+    base.hint = strcmp(reason, "FailedGetScale") == 0 || strcmp(reason, "AmbiguousSelector") == 0
+                    ? HINT_AUTOSCALER_TARGET
+                    : hint_of_metric(scan, object, base.namespace_name);
+    (void)snprintf(title, sizeof(title), "%s/%s", base.kind->singular, base.name);
+    buf_printf(&message, "cannot scale: %s", field_text(condition, "message"));
+    base.type = &autoscaler_inactive;
+    base.label = title;
+    base.message = buf_text(&message);
+    base.quotes_tenant = true;
+    if (base.hint != HINT_NONE)
+        scan_add(scan, &base);
+}

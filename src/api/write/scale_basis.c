@@ -1,0 +1,54 @@
+#include "scale_basis.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/scale_decision.h"
+#include "model/validation/canonical.h"
+
+/* Returns true if the client asks for another count than the one that it can read. */
+static bool chooses_count(const struct write *write, struct bytes decision, struct bytes before,
+                          struct bytes after)
+{
+    const uint32_t shown = model_effective_replicas(decision, before);
+    const json_t *applied =
+        strcmp(write->request->url.subresource, "plan") == 0 ? write->document : write->config;
+    /* An apply is merged with the stored count, which its client has not asked for. */
+    if (applied != NULL && field_at(applied, "spec.replicas") == NULL &&
+        shown != model_stored_replicas(before))
+        return false;
+    /* Validation has restored the count of an idle workload that the client wrote back. */
+    if (field_number(write->document, "spec.replicas", 1) == 0 && model_stored_replicas(after) > 0)
+        return false;
+    return model_stored_replicas(after) != shown;
+}
+
+bool scale_basis_record(struct write *write)
+{
+    struct model_object *object = &write->object;
+    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    struct core_object stored = {.key = NULL}, decision = {.key = NULL};
+    if (!write->path.kind->scalable || write->path.kind->is_custom)
+        return true;
+    const bool exists = core_object(write->api->host.core, write->key, &stored);
+    uint64_t basis = (uint64_t)model_scale_basis(stored.body);
+    if (!autoscaled_decision(write->api, write->key, &decision) &&
+        basis == model_stored_replicas(stored.body))
+        return true;
+    if (!exists || chooses_count(write, decision.body, stored.body, after)) {
+        /* The time distinguishes choices on the two sides of a partition. */
+        const uint64_t latest = max_u64(basis, (uint64_t)model_decision_basis(decision.body, 0));
+        basis = max_u64(latest + 1, MODEL_BASIS_ORDERED_MIN + write->request->arrived_wall_ms);
+    }
+    if (basis == model_stored_replicas(after))
+        return true;
+    json_auto_t *json = model_body_parse(after);
+    (void)json_object_set_new(json, "shoal", json_pack("{s:I}", "basis", (json_int_t)basis));
+    mem_free(object->canonical);
+    object->canonical = model_dump_generated(json, &object->size_bytes);
+    return true;
+}

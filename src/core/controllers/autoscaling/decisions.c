@@ -1,0 +1,134 @@
+/* Writes ScaleDecisions (proto/placement.md 8). */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "autoscaler.h"
+#include "base/memory_auto.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/object/scale_decision.h"
+#include "model/validation/canonical.h"
+#include "scale_target.h"
+#include "writes/writer.h"
+
+/* Minimum interval between writes that only refresh the displayed metrics. Every write goes to all
+ * nodes. */
+#define SHOW_AGAIN_MS 60000
+
+/* Returns true if `before` belongs to another autoscaler that still has this target. */
+static bool has_rival(const struct object_writer *writer, const struct store_object *target,
+                      struct bytes before)
+{
+    const struct store *store = writer->ctx->view->store;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct scale_target theirs;
+    if (model_owners_of(before, owners) == 0 ||
+        memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0)
+        return false;
+    const struct store_object *rival = store_object_by_uid(store, owners[0].uid);
+    json_auto_t *json = rival != NULL ? model_body_parse(rival->body) : NULL;
+    if (json == NULL || !scale_target_init(&theirs, store, rival, json_object_get(json, "spec")))
+        return false;
+    const bool is_same = strcmp(theirs.object->key, target->key) == 0;
+    scale_target_fini(&theirs);
+    return is_same;
+}
+
+/* A workload is the second owner, so that it keeps its count when the autoscaler is deleted. It
+ * does not keep a count of 0, from which nothing could wake it. */
+static json_t *decision_owners(const struct object_writer *writer, const struct model_key *target,
+                               const uint8_t target_uid[static 16], const struct decision *decision)
+{
+    json_t *second = decision->replicas > 0 && decision->from_replicas == 0
+                         ? model_owner_reference(target, target_uid)
+                         : NULL;
+    (void)json_object_del(second, "controller");
+    return json_pack("[o, o*]", model_owner_reference(&writer->key, writer->uid), second);
+}
+
+static json_t *decision_failure(const struct decision *decision, const json_t *before,
+                                wall_ms_t now_wall_ms)
+{
+    if (decision->cause == NULL)
+        return NULL;
+    const bool continues = strcmp(field_text(before, "spec.failure.cause"), decision->cause) == 0;
+    const json_int_t since =
+        continues ? field_number(before, "spec.failure.since", 0) : (json_int_t)now_wall_ms;
+    return json_pack("{s:s, s:s, s:I}", "type", decision->failed_type, "cause", decision->cause,
+                     "since", since);
+}
+
+static json_t *decision_spec(const struct decision *decision, struct bytes target,
+                             const json_t *before, wall_ms_t now_wall_ms)
+{
+    char node[17];
+    const bool is_custom = decision->from_replicas > 0;
+    const int64_t known = model_scale_basis(target),
+                  earlier = field_number(before, "spec.basis", 0);
+    const int64_t basis = earlier > known && earlier >= MODEL_BASIS_ORDERED_MIN ? earlier : known;
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, decision->node);
+    return json_pack("{s:I, s:I, s:s, s:O*, s:s*, s:o*}", "replicas",
+                     (json_int_t)decision->replicas, is_custom ? "fromReplicas" : "basis",
+                     (json_int_t)(is_custom ? decision->from_replicas : basis), "reason",
+                     decision->reason, "currentMetrics", decision->metrics, "node",
+                     decision->node != 0 ? node : NULL, "failure",
+                     decision_failure(decision, before, now_wall_ms));
+}
+
+static bool differ_at(const json_t *a, const json_t *b, const char *path)
+{
+    return field_at(a, path) != field_at(b, path) &&
+           !json_equal(field_at(a, path), field_at(b, path));
+}
+
+/* Returns true if a decision that does not change the count must be written anyway. */
+static bool needs_refresh(const struct control_view *view, uint64_t before_hlc,
+                          const json_t *before, const json_t *after)
+{
+    return differ_at(before, after, "spec.replicas") || differ_at(before, after, "spec.basis") ||
+           differ_at(before, after, "spec.failure") ||
+           differ_at(before, after, "metadata.ownerReferences") ||
+           (differ_at(before, after, "spec.currentMetrics") &&
+            store_written_wall_ms(view->store, view->now, before_hlc) + SHOW_AGAIN_MS <=
+                view->now.wall_ms);
+}
+
+static void submit_decision(const struct object_writer *writer, const char *key, json_t *document)
+{
+    const struct store *store = writer->ctx->view->store;
+    struct control_write write = {.key = key};
+    MEM_AUTO char *body = model_dump_generated(document, &write.body.size_bytes);
+    write.body.data = (const uint8_t *)body;
+    object_derive_uid(writer->uid, key, store_last_deletion(store, key), write.uid);
+    if (store_object(store, key) != NULL || !store_has_tombstone(store, key, write.uid))
+        object_submit(writer, &write);
+}
+
+void decision_write(const struct object_writer *writer, const struct store_object *autoscaler,
+                    const struct store_object *target, const struct decision *decision,
+                    uint32_t current)
+{
+    const struct control_view *view = writer->ctx->view;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key target_key;
+    if (!model_decision_key(target->key, key) || !model_key_parse(target->key, &target_key))
+        return;
+    const struct store_object *stored = store_object(view->store, key);
+    const bool is_refresh = stored != NULL && decision->replicas == current;
+    /* Rewriting a count of 0 could overwrite a concurrent wake-up. */
+    if (is_refresh &&
+        (current == 0 || object_coordinator(view, autoscaler) != writer->ctx->control->config.node))
+        return;
+    if (stored != NULL && has_rival(writer, target, stored->body))
+        return;
+    json_auto_t *before = stored != NULL ? model_body_parse(stored->body) : NULL;
+    json_auto_t *after = json_pack(
+        "{s:s, s:s, s:{s:s, s:s, s:o}, s:o}", "apiVersion", "shoal.dev/v1", "kind", "ScaleDecision",
+        "metadata", "name", strrchr(key, '/') + 1, "namespace", target_key.namespace_name,
+        "ownerReferences", decision_owners(writer, &target_key, target->uid, decision), "spec",
+        decision_spec(decision, target->body, before, view->now.wall_ms));
+    if (after != NULL && (!is_refresh || needs_refresh(view, stored->version.hlc, before, after)))
+        submit_decision(writer, key, after);
+}
