@@ -82,19 +82,25 @@ case_all_agents_restarted_change_nothing() {
 
 # The labels make the node's record too large for a datagram.
 case_a_node_with_many_labels_announces_its_restart() {
-    local before
+    local name before
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_spread m1 10
     before=$(pods m1 '.items[].metadata.name')
-    machine_exec m1 shoal label node m2 example.com/a-feature-of-this-node-{10..49}=true
+    machine_exec m1 shoal label node m2 example.com/a-feature-of-this-node-{100..299}=true
+    machine_exec m1 shoal annotate node m2 example.com/state=kept
     sleep 12 # Idle connections between nodes close after 10 seconds.
     machine_signal m2 agent TERM
     expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
     sleep 4 # Longer than peers wait for an agent that has crashed.
     expect_equal "the pods" "$before" "$(pods m1 '.items[].metadata.name')"
     cluster_agent_start m2
-    machine_exec m2 shoal label node m2 example.com/a-feature-of-this-node-{10..49}-
+    for name in m2 m3; do
+        expect_match "the labels and annotations on $name" 'example.com/state: kept' \
+            "$(machine_exec "$name" shoal get nodes -l example.com/a-feature-of-this-node-299 -o yaml)"
+    done
+    machine_exec m2 shoal label node m2 example.com/a-feature-of-this-node-{100..299}-
+    machine_exec m2 shoal annotate node m2 example.com/state-
     then_deleted web
 }
 

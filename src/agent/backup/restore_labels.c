@@ -24,7 +24,7 @@ static void take_labels(struct agent *agent, const json_t *saved)
     if (kept.size_bytes > 0)
         agent_warn("these labels and taints differ from those in the restored backup: %s",
                    buf_text(&kept));
-    if (model_node_check_labels_and_taints(node, &error) < 0) {
+    if (model_node_check_edits(node, &error) < 0) {
         agent_warn("cannot restore the labels and taints of this node: %s", error.message);
     } else if (has_changed) {
         agent_log_at(AGENT_INFO, "restored the labels and taints of this node from a backup");

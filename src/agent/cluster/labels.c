@@ -112,6 +112,7 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
     }
     ret_record->labels = labels->labels;
     ret_record->labels_count = count;
+    ret_record->annotations = bytes_of_string(field_text(agent->cluster->labels, "annotations"));
     ret_record->taints = labels->taints;
     ret_record->taints_count = fill_taints(agent, labels->taints);
     ret_record->unschedulable = field_true(agent->cluster->labels, "unschedulable");
@@ -134,8 +135,9 @@ json_t *labels_describe(const struct wire_member *record)
                                                       label_text(record->taints[i].name), "value",
                                                       label_text(record->taints[i].value), "effect",
                                                       label_text(record->taints[i].effect)));
-    return json_pack("{s:{s:o}, s:{s:o, s:b}}", "metadata", "labels", labels, "spec", "taints",
-                     taints, "unschedulable", (int)record->unschedulable);
+    return json_pack("{s:{s:o, s:o*}, s:{s:o, s:b}}", "metadata", "labels", labels, "annotations",
+                     model_node_annotations(record->annotations), "spec", "taints", taints,
+                     "unschedulable", (int)record->unschedulable);
 }
 
 int labels_load(struct agent *agent, struct error *error)
@@ -151,10 +153,13 @@ void labels_set(void *context, const json_t *node)
 {
     struct agent *agent = context;
     json_t *taints = field_at(node, "spec.taints");
+    const json_t *map = field_at(node, "metadata.annotations");
+    MEM_AUTO char *annotations =
+        json_object_size(map) > 0 ? json_dumps(map, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     json_decref(agent->cluster->labels);
-    agent->cluster->labels =
-        json_pack("{s:o, s:O?, s:b}", "labels", changed_labels(agent, node), "taints", taints,
-                  "unschedulable", (int)field_true(node, "spec.unschedulable"));
+    agent->cluster->labels = json_pack(
+        "{s:o, s:s*, s:O?, s:b}", "labels", changed_labels(agent, node), "annotations", annotations,
+        "taints", taints, "unschedulable", (int)field_true(node, "spec.unschedulable"));
     MEM_AUTO char *text = json_dumps(agent->cluster->labels, JSON_COMPACT);
     state_put_meta(agent, LABELS_KEY, text);
     labels_report(agent);
@@ -175,7 +180,7 @@ int labels_add(struct agent *agent, json_t *labels, struct error *error)
                              name, json_text(old), json_text(value));
         (void)json_object_set(current, name, value);
     }
-    if (model_node_check_labels_and_taints(node, error) < 0)
+    if (model_node_check_edits(node, error) < 0)
         return -1;
     if (json_object_size(current) > count)
         labels_set(agent, node);

@@ -1,6 +1,6 @@
-/* The node's labels, taints and cordon state. The agent's flags set the initial values. Changes by
- * users (`kubectl label node`, `taint`, `cordon`) are stored as a diff against the flags, so that
- * flags added later still take effect. */
+/* The node's labels, annotations, taints and cordon state. The agent's flags set the initial
+ * values. Changes by users (`kubectl label node`, `taint`, `cordon`) are stored as a diff against
+ * the flags, so that flags added later still take effect. */
 #ifndef SHOAL_AGENT_CLUSTER_LABELS_H
 #define SHOAL_AGENT_CLUSTER_LABELS_H
 
@@ -21,7 +21,8 @@ struct labels {
 /* Puts labels, taints and the cordon into the record. They point into `labels` and are valid until
  * the next `labels_set`. */
 void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record);
-/* Returns a new {"metadata": {"labels"}, "spec": {"taints", "unschedulable"}}, as in a Node. */
+/* Returns a new {"metadata": {"labels", "annotations"}, "spec": {"taints", "unschedulable"}}, as in
+ * a Node. */
 json_t *labels_describe(const struct wire_member *record);
 /* Implements `struct api_host_node`. `context` is the agent. */
 void labels_set(void *context, const json_t *node);

@@ -94,8 +94,7 @@ void entry_defer_node(struct api_request *request)
         return;
     if (!model_key_set(&node, MODEL_KIND_NODE, "", request->name))
         (void)error_set(&error, ERROR_INVALID, "the name of the node is invalid");
-    if (error.code != ERROR_NONE ||
-        model_node_check_labels_and_taints(field_at(body, "value"), &error) < 0) {
+    if (error.code != ERROR_NONE || model_node_check_edits(field_at(body, "value"), &error) < 0) {
         respond_error(request, error.code, error.message);
         return;
     }

@@ -13,6 +13,7 @@
 #include "model/pod/huge_pages.h"
 #include "model/pod/qos.h"
 #include "model/units/quantity.h"
+#include "model/validation/node.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
 
@@ -220,6 +221,10 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
                              "uid", id, "resourceVersion", revision_of(api, member), "labels",
                              labels, "creationTimestamp", present_time(record->generation * 1000),
                              "spec", spec, "status", status);
+    /* A kubelet's Node always has annotations, so clients add to them with a JSON patch. */
+    json_t *annotations = model_node_annotations(record->annotations);
+    (void)json_object_set_new(json_object_get(node, "metadata"), "annotations",
+                              annotations != NULL ? annotations : json_object());
     status_overlay(api, &model_kind_node, node);
     return node;
 }

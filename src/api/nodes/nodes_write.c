@@ -1,5 +1,5 @@
-/* Handles writes to Nodes. Clients can change labels, taints and the cordon state. A node publishes
- * these in its own member record, so the request is forwarded to that node. */
+/* Handles writes to Nodes. Clients can change labels, annotations, taints and the cordon state. A
+ * node publishes these in its own member record, so the request is forwarded to that node. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -42,9 +42,7 @@ static bool mutate_node(struct write *write)
 static bool review_node(struct write *write)
 {
     struct error error = ERROR_INIT;
-    if (json_object_size(field_at(write->document, "metadata.annotations")) > 0)
-        respond_warning(write->request, "node annotations are not stored");
-    if (model_node_check_labels_and_taints(write->document, &error) == 0)
+    if (model_node_check_edits(write->document, &error) == 0)
         return admit_objects(write, ADMISSION_VALIDATE, &write->document, write->current);
     respond_failure(write->request, 422, "Invalid",
                     json_pack("[{s:s, s:s%, s:s}]", "reason", "FieldValueInvalid", "field",

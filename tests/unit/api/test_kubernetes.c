@@ -322,6 +322,8 @@ START_TEST(nodes_allow_only_label_and_taint_changes)
         {"PATCH", "/api/v1/nodes/n1", "{\"metadata\":{\"labels\":{\"disk\":5}}}", 422},
         {"PATCH", "/api/v1/nodes/n1",
          "{\"spec\":{\"taints\":[{\"key\":\"a\",\"effect\":\"Never\"}]}}", 422},
+        {"PATCH", "/api/v1/nodes/n1", "{\"metadata\":{\"annotations\":{\"a\":5}}}", 422},
+        {"PATCH", "/api/v1/nodes/n1", "{\"metadata\":{\"annotations\":{\"a b\":\"\"}}}", 422},
         {"PATCH", "/api/v1/nodes/none", "{}", 404},
         {"POST", "/api/v1/nodes", "{}", 405},
         {"DELETE", "/api/v1/nodes/n1", NULL, 409},
@@ -336,6 +338,21 @@ START_TEST(nodes_allow_only_label_and_taint_changes)
     const json_t *labels = json_object_get(json_object_get(rig.marked, "metadata"), "labels");
     ck_assert_str_eq(json_string_value(json_object_get(labels, "disk")), "ssd");
     ck_assert_ptr_null(json_object_get(labels, "a"));
+}
+END_TEST
+
+START_TEST(the_metadata_of_a_node_fits_its_member_record)
+{
+    const int excess_labels = _i == 1, excess_bytes = _i == 2;
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body, "{\"metadata\":{\"name\":\"n1\",\"annotations\":{\"a\":\"%*s\"},\"labels\":{",
+               (int)(WIRE_MEMBER_ANNOTATIONS_BYTES_MAX - strlen("{'a':''}")) + excess_bytes, "");
+    for (int i = 0; i < (int)WIRE_MEMBER_LABELS_COUNT_MAX + excess_labels; i++)
+        buf_printf(&body, "%s\"feature.node.kubernetes.io/cpu-cpuid.F%d\":\"true\"",
+                   i > 0 ? "," : "", i);
+    buf_append_text(&body, "}}}");
+    ask(&rig, "PUT", "/api/v1/nodes/n1", NULL, buf_text(&body), &response);
+    ck_assert_int_eq(response.status, _i == 0 ? 200 : 422);
 }
 END_TEST
 
@@ -450,6 +467,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, an_object_is_patched);
     tcase_add_test(tcase, nodes_allow_only_label_and_taint_changes);
+    tcase_add_loop_test(tcase, the_metadata_of_a_node_fits_its_member_record, 0, 3);
     tcase_add_test(tcase, a_bad_patch_changes_nothing);
     tcase_add_test(tcase, multiple_managers_can_apply);
     tcase_add_test(tcase, scaling_takes_the_replica_count);

@@ -91,6 +91,7 @@ void swim_set_metadata(struct core *core, struct bytes encoded)
         bool was_tainted = place_has_no_execute_taint(&record);
         record.labels = updated.labels;
         record.labels_count = updated.labels_count;
+        record.annotations = updated.annotations;
         record.taints = updated.taints;
         record.taints_count = updated.taints_count;
         record.unschedulable = updated.unschedulable;

@@ -1,10 +1,11 @@
-/* core/v1 Node: a node of the cluster, derived from membership. Users may edit its labels and
- * taints. */
+/* core/v1 Node: a node of the cluster, derived from membership. Users may edit its labels,
+ * annotations and taints. */
 #include <string.h>
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "kinds/common.h"
+#include "model/encoding/json_parser.h"
 #include "model/units/display.h"
 #include "model/validation/node.h"
 #include "validation/formats.h"
@@ -110,7 +111,35 @@ static int check_taint(const json_t *taint, struct error *error)
                      effect);
 }
 
-int model_node_check_labels_and_taints(const json_t *node, struct error *error)
+static int check_string_map(const char *field, json_t *map, enum model_format key_format,
+                            struct error *error)
+{
+    if (map == NULL || json_is_null(map))
+        return 0;
+    if (!json_is_object(map))
+        return error_set(error, ERROR_INVALID, "%s: must be an object", field);
+    JSON_OBJECT_FOREACH (name, value, map) {
+        if (check_text(field, key_format, name, error) < 0)
+            return -1;
+        if (!json_is_string(value) || strlen(json_string_value(value)) != json_string_length(value))
+            return error_set(error, ERROR_INVALID, "%s: the value of %s must be a string", field,
+                             name);
+    }
+    if (json_dumpb(map, NULL, 0, JSON_COMPACT) > MODEL_NODE_MAP_BYTES_MAX)
+        return error_set(error, ERROR_INVALID, "%s: must have at most %d bytes", field,
+                         MODEL_NODE_MAP_BYTES_MAX);
+    return 0;
+}
+
+json_t *model_node_annotations(struct bytes text)
+{
+    struct error ignored = ERROR_INIT;
+    json_auto_t *map = model_body_parse(text);
+    return check_string_map("", map, MODEL_FORMAT_ANNOTATION, &ignored) == 0 ? json_incref(map)
+                                                                             : NULL;
+}
+
+int model_node_check_edits(const json_t *node, struct error *error)
 {
     json_t *labels = field_at(node, "metadata.labels");
     const json_t *taints = field_at(node, "spec.taints");
@@ -120,9 +149,12 @@ int model_node_check_labels_and_taints(const json_t *node, struct error *error)
     if (json_array_size(taints) > MODEL_NODE_TAINTS_MAX)
         return error_set(error, ERROR_INVALID, "spec.taints: must have at most %d items",
                          MODEL_NODE_TAINTS_MAX);
+    if (check_string_map("metadata.labels", labels, MODEL_FORMAT_QUALIFIED, error) < 0 ||
+        check_string_map("metadata.annotations", field_at(node, "metadata.annotations"),
+                         MODEL_FORMAT_ANNOTATION, error) < 0)
+        return -1;
     JSON_OBJECT_FOREACH (name, value, labels) {
-        if (check_text("metadata.labels", MODEL_FORMAT_QUALIFIED, name, error) < 0 ||
-            check_text("metadata.labels", MODEL_FORMAT_LABEL_VALUE, model_json_text(labels, name),
+        if (check_text("metadata.labels", MODEL_FORMAT_LABEL_VALUE, model_json_text(labels, name),
                        error) < 0)
             return -1;
     }

@@ -4,13 +4,20 @@
 
 #include <jansson.h>
 
+#include "base/buf.h"
 #include "base/error.h"
 
-#define MODEL_NODE_LABELS_MAX 64 /* Matches the member record in proto/gossip.toml. */
-#define MODEL_NODE_TAINTS_MAX 32
+/* These match the member record in proto/gossip.toml. */
+#define MODEL_NODE_LABELS_MAX    512
+#define MODEL_NODE_TAINTS_MAX    32
+#define MODEL_NODE_MAP_BYTES_MAX 32768 /* Of the labels, and of the annotations, as compact JSON.  \
+                                        */
 
-/* Validates a Node's labels and taints by the Kubernetes rules. Fails with ERROR_INVALID, naming
- * the field. */
-int model_node_check_labels_and_taints(const json_t *node, struct error *error);
+/* Parses the annotations in a member record. Returns NULL if there are none, or they are invalid.
+ */
+json_t *model_node_annotations(struct bytes text);
+/* Validates a Node's labels, annotations and taints by the Kubernetes rules. Fails with
+ * ERROR_INVALID, naming the field. */
+int model_node_check_edits(const json_t *node, struct error *error);
 
 #endif
