@@ -1,4 +1,4 @@
-/* Tests the successPolicy and managedBy of Jobs. */
+/* Tests the successPolicy, managedBy and resizing of Jobs. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -129,6 +129,33 @@ START_TEST(an_inconsistent_status_is_rejected)
 }
 END_TEST
 
+START_TEST(only_an_indexed_job_is_resized_with_its_parallelism)
+{
+    write_job("POST", _i == 0 ? "completions: 4" : INDEXED "parallelism: 1", 201);
+    write_job("PUT",
+              _i == 0 ? "completions: 2, parallelism: 2"
+                      : "completionMode: Indexed, completions: 2",
+              422);
+    write_job("PUT", "completionMode: Indexed, completions: 2, parallelism: 2",
+              _i == 0 ? 422 : 200);
+}
+END_TEST
+
+START_TEST(a_job_completes_when_its_remaining_indexes_have_succeeded)
+{
+    write_job("POST", INDEXED "parallelism: 1", 201);
+    for (int i = 0; i < 3; i++) {
+        rig_skip(&rig, 2000);
+        rig_report(&rig, &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED});
+    }
+    write_job("PUT", "completionMode: Indexed, completions: 2, parallelism: 2", 200);
+    rig_skip(&rig, 5000);
+    request("GET", JOBS "/a", NULL, 200);
+    ck_assert_str_eq(field_text(response.json, "status.completedIndexes"), "0-1");
+    ck_assert_str_eq(field_condition(response.json, "Complete"), "True");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/jobs");
@@ -138,6 +165,8 @@ int main(void)
     tcase_add_test(tcase, both_fields_are_immutable);
     tcase_add_test(tcase, another_controller_runs_the_job_and_writes_its_status);
     tcase_add_test(tcase, an_inconsistent_status_is_rejected);
+    tcase_add_loop_test(tcase, only_an_indexed_job_is_resized_with_its_parallelism, 0, 2);
+    tcase_add_test(tcase, a_job_completes_when_its_remaining_indexes_have_succeeded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

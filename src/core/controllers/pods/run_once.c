@@ -424,15 +424,21 @@ static void reconcile_job(const struct reconcile_context *ctx, struct control_wo
         }
         examine_job_slot(ctx, workload, i);
     }
+    for (uint32_t i = workload->slots_count; i < once->slots_count && job->indexed; i++)
+        if (once->slots[i].is_returned) /* A resize has removed the index. */
+            examine_job_slot(ctx, workload, i);
     if (first > 0) /* Earlier slots may have changed during the pause. */
         requeue_after(ctx, workload, RETRY_MS);
 }
 
-/* As in Kubernetes, the pods of a suspended Job do not fail, and run again when it resumes. */
+/* As in Kubernetes, the pods of a suspended Job do not fail, and run again when it resumes. The
+ * same holds for the indexes that a resize removes. */
 static void note_suspension(struct control_workload *workload)
 {
-    const bool is_suspended = workload->spec->run.suspended;
+    const struct model_job *job = &workload->spec->run;
     WORKLOAD_PODS_FOREACH (pod, workload) {
+        const bool is_suspended =
+            job->suspended || (job->indexed && pod->ordinal >= job->completions);
         if (pod_is_stopping(pod))
             pod->once.is_suspended |= is_suspended && !pod->disrupted && !pod_is_finished(pod);
         else

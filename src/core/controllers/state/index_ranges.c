@@ -36,9 +36,9 @@ void ranges_read(const char *text, uint32_t end, void (*visit)(void *context, ui
     uint32_t first, last;
     while ((text = read_number(text, end, &first)) != NULL) {
         last = first;
-        if (*text == '-' && (text = read_number(text + 1, end, &last)) == NULL)
+        if (*text == '-' && (text = read_number(text + 1, UINT32_MAX, &last)) == NULL)
             return;
-        for (; first <= last; first++)
+        for (; first <= last && first < end; first++)
             visit(context, first);
         if (*text != ',')
             return;

@@ -162,6 +162,15 @@ static bool count_restarts(void *context, const struct wire_assignment *assignme
     return true;
 }
 
+/* As in Kubernetes, an index that a resize removes runs again if it is added back. */
+static void forget_removed_indexes(const struct control_workload *workload)
+{
+    if (!workload->spec->run.indexed || workload->once.applies)
+        return;
+    for (uint32_t i = workload->spec->run.completions; i < workload->run->slots_count; i++)
+        workload->run->slots[i] = (struct slot_outcome){.succeeded = false};
+}
+
 void run_refresh(const struct control_view *view, struct control_workload *workload)
 {
     if (!workload->controller->runs_to_completion || workload->spec == NULL)
@@ -184,6 +193,7 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
     /* A pod that runs only once waits for its node instead (pods/run_once.h). */
     merging.node_is_dead = view->may_heal && !workload->once.applies;
     store_each_stale_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
+    forget_removed_indexes(workload);
     if (workload->spec->restart_policy == MODEL_RESTART_ON_FAILURE)
         store_each_assignment_of(view->store, workload->uid, count_restarts, workload->run);
 }

@@ -221,17 +221,39 @@ static json_t *without_directives(const json_t *job)
     return copy;
 }
 
+static bool is_indexed(const json_t *job)
+{
+    return strcmp(field_text(job, "spec.completionMode"), "Indexed") == 0;
+}
+
+/* Returns why an update cannot change completions, or NULL if it can. */
+static const char *why_not_resizable(const json_t *job)
+{
+    const json_t *metadata = field_at(job, "spec.template.metadata");
+    if (!is_indexed(job))
+        return "only an Indexed Job can be resized";
+    if (is_gang(metadata) ||
+        json_object_get(field_at(metadata, "annotations"), MODEL_ANNOTATION_GRID) != NULL)
+        return "the pods of a gang or a grid depend on its size";
+    return field_number(job, "spec.completions", -1) != field_number(job, "spec.parallelism", 1)
+               ? "it can only be modified in tandem with spec.parallelism"
+               : NULL;
+}
+
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
-    static const char *const fields[] = {
-        "template",      "selector", "completions", "completionMode", "backoffLimitPerIndex",
-        "successPolicy", "managedBy"};
+    static const char *const fields[] = {"template",       "selector",
+                                         "completionMode", "backoffLimitPerIndex",
+                                         "successPolicy",  "managedBy"};
     const bool is_suspended = field_true(before, "spec.suspend");
     json_auto_t *was = is_suspended ? without_directives(before) : json_incref(before);
     json_auto_t *is = is_suspended ? without_directives(after) : json_incref(after);
     for (size_t i = 0; i < MODEL_COUNT(fields); i++)
         model_check_unchanged(checker, was, is, fields[i],
                               "delete the Job first or use another name");
+    const char *why = why_not_resizable(after);
+    if (why != NULL)
+        model_check_unchanged(checker, before, after, "completions", why);
 }
 
 /* ---- per-pod fields */
@@ -247,11 +269,6 @@ static void add_variable(json_t *containers, const char *name, const char *text)
             (void)json_array_insert_new(
                 env, 0, model_json_require(json_pack("{ssss}", "name", name, "value", text)));
     }
-}
-
-static bool is_indexed(const json_t *job)
-{
-    return strcmp(field_text(job, "spec.completionMode"), "Indexed") == 0;
 }
 
 /* Sets the variables that torch.distributed reads, assuming one process per pod. torchrun ignores

@@ -508,6 +508,27 @@ START_TEST(a_suspended_job_resumes_without_a_failure)
 }
 END_TEST
 
+START_TEST(a_resized_job_runs_its_indexes_without_a_failure)
+{
+    static const struct {
+        int size, starts, stops;
+    } steps[] = {{3, 3, 0}, {1, 3, 2}, {4, 6, 2}};
+    char fields[100];
+    start(3, false);
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        (void)snprintf(
+            fields, sizeof(fields),
+            "backoffLimit: %d, completionMode: Indexed, completions: %d, parallelism: %d", _i,
+            steps[i].size, steps[i].size);
+        apply_job(i, fields);
+        EXPECT_JOB(2, "", 0, (unsigned)steps[i].starts);
+        ck_assert_uint_eq(c.peers[0].pods_stopped + c.peers[1].pods_stopped +
+                              c.peers[2].pods_stopped,
+                          (unsigned)steps[i].stops);
+    }
+}
+END_TEST
+
 START_TEST(a_leaving_node_hands_over_the_permits_of_all_indexes)
 {
     start(3, true);
@@ -693,6 +714,7 @@ int main(void)
     tcase_add_test(tcase, a_policy_can_ask_for_a_restart_after_a_disruption);
     tcase_add_test(tcase, an_ignored_exit_code_runs_the_pod_again);
     tcase_add_test(tcase, a_suspended_job_resumes_without_a_failure);
+    tcase_add_loop_test(tcase, a_resized_job_runs_its_indexes_without_a_failure, 0, 2);
     tcase_add_test(tcase, a_leaving_node_hands_over_the_permits_of_all_indexes);
     tcase_add_loop_test(tcase, a_cronjob_that_forbids_overlaps_or_retries_needs_a_majority, 0, 2);
     tcase_add_test(tcase, a_pod_is_running_while_it_fails_over);
