@@ -164,6 +164,8 @@ START_TEST(the_count_outlives_the_autoscaler)
     given_a_decision_of_four();
     call("DELETE", urls[_i], NULL, NULL);
     ck_assert_int_eq(count_after(16), 4);
+    call("GET", "/apis/shoal.dev/v1/namespaces/default/scaledecisions/deployment.w", NULL, NULL);
+    ck_assert_uint_eq(json_array_size(field_at(response.json, "metadata.ownerReferences")), 1);
     set_count("/scale", 2);
     ck_assert_int_eq(count_after(1), 2);
     autoscale("next", "minReplicas: 3, maxReplicas: 3");

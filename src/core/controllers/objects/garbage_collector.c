@@ -11,6 +11,7 @@
 #include "custom_objects.h"
 #include "model/object/finalizers.h"
 #include "model/object/revision.h"
+#include "model/object/scale_decision.h"
 #include "model/object/statefulset_retention.h"
 #include "namespaces.h"
 #include "object_controller.h"
@@ -296,14 +297,17 @@ static boot_ms_t orphan_dependents(const struct object_view *view,
 /* ---- The controller */
 
 /* Finds a reference to a deleted owner in an object that has another, live owner. The references
- * of volumes and of generated objects have other uses, and stay. */
+ * of volumes and of generated objects have other uses, and stay. A ScaleDecision is an exception,
+ * because it can outlive its autoscaler's tombstone. */
 static bool find_dangling(const struct object_view *view, struct model_owner *ret_owner)
 {
     const struct model_kind_info *kind = model_key_kind(view->object->key);
     struct model_owner owners[MODEL_OWNERS_MAX];
     size_t count = custom_objects_owners_of(view->store, view->object->body, owners);
-    if (count < 2 || kind == NULL || !kind->writable || kind->owns_volume_data ||
-        !has_lasting_owner(view->store, view->object))
+    char target[MODEL_KEY_TEXT_BYTES_MAX];
+    if (count < 2 || kind == NULL ||
+        (!kind->writable && !model_decision_target(view->object->key, target)) ||
+        kind->owns_volume_data || !has_lasting_owner(view->store, view->object))
         return false;
     for (size_t i = 0; i < count; i++)
         if (store_is_deleted(view->store, owners[i].key, owners[i].uid)) {
