@@ -95,7 +95,7 @@ struct pod_census {
     uint32_t replicas; /* For a DaemonSet, the nodes that have a pod. */
     uint32_t target, pods_count;
     uint64_t ready_slots;
-    bool is_ordered;
+    bool is_ordered, is_paused;
     struct sim_bounds bounds;
 };
 
@@ -107,6 +107,7 @@ static struct pod_census take_census(struct sim *sim, const struct edited *workl
     struct pod_census census = {
         .replicas = (uint32_t)field_number(object, "spec.replicas", 0),
         .target = edits_version_of(field_at(object, "spec.template")),
+        .is_paused = field_true(object, "spec.paused"),
         .is_ordered = strcmp(field_text(object, "spec.podManagementPolicy"), "OrderedReady") == 0};
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
         census.pods_count++;
@@ -125,9 +126,12 @@ static bool is_available(const struct sim *sim, const struct edited *workload,
     if (workload->kind == EDITED_DAEMONSET || !census->bounds.is_rolling ||
         !old_templates_fit(sim, workload, census->target))
         return true;
-    /* A slot that has completed its update has no old template any more. */
-    const uint64_t stranded_slots =
-        fits_somewhere(sim, target) ? 0 : target->served_slots & ~census->ready_slots;
+    /* An updated slot must not return to the old template during a pause, or in a StatefulSet,
+     * whose new pod may have converted its data. */
+    const bool keeps_target = census->is_paused || workload->kind == EDITED_STATEFULSET;
+    const uint64_t stranded_slots = keeps_target && !fits_somewhere(sim, target)
+                                        ? target->served_slots & ~census->ready_slots
+                                        : 0;
     return (census->is_ordered && stranded_slots != 0) ||
            count_bits(census->ready_slots | stranded_slots) + census->bounds.unavailable >=
                census->replicas;
