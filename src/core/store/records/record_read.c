@@ -176,9 +176,6 @@ static struct store_assignment_brief brief_of(const struct store *store,
         case 20:
             brief.rank = (uint32_t)wire_peek_unsigned(&peek);
             break;
-        case 21:
-            brief.replaces_stopped = wire_peek_unsigned(&peek) != 0;
-            break;
         case 22:
             brief.node_deaths = (uint32_t)wire_peek_unsigned(&peek);
             break;

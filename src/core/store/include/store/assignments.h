@@ -106,7 +106,6 @@ struct store_assignment_brief {
     uint32_t ordinal;
     enum wire_assignment_state state;
     bool ready;
-    bool replaces_stopped;
     bool wants_move;
     bool awaited; /* Kept although its node is stale; see `store_await_assignment`. */
     uint32_t rank;
