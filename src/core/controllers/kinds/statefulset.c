@@ -101,10 +101,12 @@ static void advance(const struct workload_view *workload, uint32_t ordinal, stru
         action->base = 0;
         return;
     }
-    const bool has_turn =
-        base == 0 || base == current ||
-        (slot->serves ? rollout->missing + rollout->stopping++
-                      : rollout->starting + rollout->renewed++) < rollout->unavailable_max;
+    bool has_turn = base == 0 || base == current;
+    if (!has_turn && slot->serves)
+        has_turn = rollout->missing + rollout->stopping++ < rollout->unavailable_max;
+    /* A replica must not take the turn from the one that it waits for, but may keep its own. */
+    else if (!has_turn && (!action->waits || slot->next_template == current))
+        has_turn = rollout->starting + rollout->renewed++ < rollout->unavailable_max;
     action->target = has_turn ? current : 0;
     action->base = has_turn ? 0 : base;
     action->restores = true;

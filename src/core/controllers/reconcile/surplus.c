@@ -19,8 +19,9 @@ struct surplus_check {
     uint32_t ordinal;
 };
 
-/* A pod that has started yields to a better one of its template once that is Ready. If only one pod
- * may run at a time, one that has not started yields to a started pod of any template. */
+/* A pod that has started yields to a better one of its template once that is Ready, or if it is a
+ * replica that is not Ready either. If only one pod may run at a time, one that has not started
+ * yields to a started pod of any template. */
 static bool is_duplicate_pod(const struct surplus_check *check, const struct pod_info *own)
 {
     const bool is_started = own->state != WIRE_ASSIGNMENT_STATE_INTENT;
@@ -31,8 +32,10 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
             other->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
             !pod_info_is_better(other, own, own->template_hash))
             continue;
+        const bool are_unready = check->workload->controller->chooses_slots && !own->ready &&
+                                 other->state != WIRE_ASSIGNMENT_STATE_INTENT && !other->awaited;
         /* `mirrors_reconcile` decides between two started pods with one UID. */
-        const bool takes_over = (other->ready || pod_info_is_finished(other)) &&
+        const bool takes_over = (other->ready || pod_info_is_finished(other) || are_unready) &&
                                 memcmp(own->pod_uid, other->pod_uid, sizeof(own->pod_uid)) != 0;
         if ((!is_started || takes_over) &&
             !unreachable_was_deleted(check->ctx->view->store, check->workload, check->ordinal,

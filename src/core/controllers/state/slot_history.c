@@ -110,7 +110,7 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
     const struct slot_history known = slot_history(workload, ordinal);
     struct wire_assignment history = {
         .slot = assignment->slot,
-        .object_generation = known.generation,
+        .object_generation = known.generation != 0 ? known.generation : 1, /* It is required. */
         .template_hash = known.template_hash,
         .admission = known.has_record ? 1 : 0, /* The record's ID is not kept. */
         .ready = known.has_served,

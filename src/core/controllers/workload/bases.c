@@ -45,6 +45,9 @@ static void observe_pending(const struct control *control, const struct control_
             *base = (struct slot_history){.generation = workload->stable.generation,
                                           .template_hash = hash,
                                           .has_record = true};
+        else if (base->template_hash != 0 && hash != base->template_hash &&
+                 hash == workload->template_hash)
+            base->next_hash = hash;
     }
 }
 
@@ -69,7 +72,7 @@ static struct slot_history observe_slot(const struct control *control,
         else if (own.generation > base.generation && !own.has_served)
             base.next_hash = own.template_hash;
     }
-    if (base.template_hash == 0)
+    if (base.template_hash != workload->template_hash)
         observe_pending(control, workload, ordinal, &base);
     return base;
 }
@@ -246,7 +249,8 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
         return;
     /* A node that knows of no old pod may just have missed it, so that alone ends no rollout. */
     const bool is_certain = rollout_complete(view) || workload->was_empty ||
-                            (workload->is_rolling && !workload->controller->has_stable_names);
+                            (workload->is_rolling && !workload->controller->has_stable_names &&
+                             (view->pods.available > 0 || view->spec->strategy.recreate));
     workload->was_empty = view->spec->replicas == 0;
     if (wants_old || !is_certain || view->spec->paused)
         return;
