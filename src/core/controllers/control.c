@@ -7,6 +7,7 @@
 #include "control_internal.h"
 #include "lifecycle/lease_stops.h"
 #include "scheduling/scheduling.h"
+#include "templates/retention.h"
 #include "volumes/csi.h"
 #include "volumes/replication.h"
 
@@ -49,6 +50,9 @@ void control_free(struct control *control)
     if (control == NULL)
         return;
     struct control_workload *workload = NULL;
+    retention_take_displaced(control);
+    changes_clear(control);
+    mem_free(control->changes);
     pods_free(control);
     leases_free(control);
     while ((workload = RB_ROOT(&control->workloads)) != NULL)
@@ -66,28 +70,6 @@ void control_free(struct control *control)
 }
 
 /* ---- Change notifications */
-
-void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
-                            const char *key, boot_ms_t now_boot_ms)
-{
-    workload_schedule(control, workload_ensure(control, workload_uid, key), now_boot_ms);
-}
-
-void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
-{
-    admission_key_changed(control, key, now_boot_ms);
-    workloads_schedule_by_key(control, key, now_boot_ms);
-}
-
-void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
-                       boot_ms_t now_boot_ms)
-{
-    struct control_workload *workload = workload_find(control, workload_uid);
-    if (workload == NULL)
-        return;
-    workload->submitted_until_boot_ms = now_boot_ms + OFFER_SPAN_MS;
-    workload_schedule(control, workload, now_boot_ms);
-}
 
 void control_assignment_received(struct control *control, const struct wire_assignment *assignment,
                                  boot_ms_t now_boot_ms)
@@ -215,16 +197,22 @@ void control_run(struct control *control, const struct control_view *view,
         workloads_capacity_freed(control, view->now.boot_ms + ASSIGNMENTS_COALESCE_MS);
     }
     control->run_bytes = 0;
+    changes_hold(&ctx);
     replication_run(&ctx);
+    changes_release(&ctx);
+    changes_hold(&ctx);
     attachments_run(&ctx);
+    changes_release(&ctx);
     tasks_run(&ctx);
     struct control_workload *workload = NULL;
     while ((workload = workloads_next_due(control)) != NULL &&
            workload->due_boot_ms <= view->now.boot_ms) {
         workload_unschedule(control, workload);
         store_enter(view->store, workload->key);
+        changes_hold(&ctx);
         workload_reconcile(&ctx, workload);
         store_leave(view->store);
+        changes_release(&ctx);
         if (workload->frozen)
             workload_schedule(control, workload, view->now.boot_ms + FROZEN_RETRY_MS);
         /* Defer work that is due now by a millisecond, so that this loop terminates. */
@@ -282,6 +270,7 @@ uint64_t control_reconciles_count(const struct control *control)
 
 void control_validate(const struct control *control, const struct control_view *view)
 {
+    ASSERT(control->changes_count == 0 && control->displaced == NULL);
     place_allocator_validate(&control->allocator);
     workloads_validate(control);
     pods_validate(control, view);

@@ -218,6 +218,8 @@ struct control_workload {
     boot_ms_t submitted_until_boot_ms;
     /* When `may_heal` became true. Successor delays count from this time. */
     boot_ms_t heal_since_boot_ms;
+    struct old_template *old_templates; /* A list; see templates/retention.h. */
+    boot_ms_t stable_save_boot_ms;      /* When this node writes the record of `stable`, or 0. */
     struct control_deaths deaths;
     struct respread respread;
     uint32_t toleration_s;  /* How long pods wait for an unreachable node (pods/unreachable.h). */
@@ -244,6 +246,14 @@ struct control_workload {
 static inline bool workload_has_slot(const struct control_workload *workload, uint64_t ordinal)
 {
     return ordinal < workload->slots_count && !workload->slots[ordinal].given_up;
+}
+
+/* Returns true if the workload's fields were decoded from this version of its object. */
+static inline bool workload_has_loaded(const struct control_workload *workload,
+                                       const struct store_object *object)
+{
+    return workload->spec_valid && object->version.hlc == workload->hlc &&
+           object->version.node == workload->writer;
 }
 
 /* The transitions are in state/pods.c. A pod can be removed in any state. */
@@ -444,6 +454,12 @@ struct control {
     bool has_orphaned_leases; /* Some lease may have lost its pod. */
     uint64_t tickets_count;
     struct object_tasks tasks;
+    /* These two queues are empty between steps (controllers/changes.h). */
+    struct queued_change *changes;
+    size_t changes_count, changes_capacity;
+    struct old_template *displaced;
+    bool is_reconciling;
+    size_t copies_bytes; /* Of all old templates. */
     struct autoscalers autoscalers;
     struct hooks hooks;
     struct reviews reviews;
@@ -924,7 +940,13 @@ void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *p
 void evictions_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct slot_assignments *slots, const struct slot_action *actions);
 
-/* ---- reconcile/objects.c */
+/* ---- reconcile/changes.c */
+/* These enclose a reconciliation. The changes that it causes are delivered by the second. */
+void changes_hold(const struct reconcile_context *ctx);
+void changes_release(const struct reconcile_context *ctx);
+void changes_clear(struct control *control);
+
+/* ---- reconcile/tasks.c */
 /* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
 void tasks_run(const struct reconcile_context *ctx);
 

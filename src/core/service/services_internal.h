@@ -49,7 +49,7 @@ struct pod_template {
     struct model_pod_template spec;
     uint64_t *filters; /* The hash of each label. */
     bool used;
-    /* The workload is deleted and its pods are terminating. No Service selects them, but policies
+    /* The template or Pod object is no longer stored. No Service selects its pods, but policies
      * still apply. */
     bool is_deleted;
 };

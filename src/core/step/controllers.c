@@ -169,13 +169,12 @@ static bool write_object(void *context, const struct control_write *write)
     const struct store_object *written = write->by_name ? change.before : change.object;
     if (written != NULL)
         memcpy(uid, written->uid, sizeof(uid));
+    core->in_controller_write = true;
     record_changed(core, &change);
     if (write->by_name)
         deletion_scope_discard_duplicates(core, write->key, uid, store_hlc(core->store));
+    core->in_controller_write = false;
     core->controller_write_sequence = core->persist_sequence;
-    /* A write that changes nothing wakes no workload, which could queue the same write again. */
-    if (change.verdict != STORE_DUPLICATE)
-        control_submitted(core->control, uid, core->now.boot_ms);
     return true;
 }
 

@@ -300,6 +300,7 @@ struct core {
     uint64_t records_learned; /* Counts the records from peers that changed the digest. */
     uint32_t spread_left; /* How many more records of the current message may be gossiped onward. */
     bool takes_write;     /* The current record was written by a client of this node. */
+    bool in_controller_write; /* It was written by a controller, which has not returned yet. */
     /* The peer that is the source of the current bulk transfer (proto/state.md 6.8). */
     uint64_t sync_source;
     boot_ms_t sync_source_until_boot_ms;

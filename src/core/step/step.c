@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "base/utf8.h"
 #include "controllers/canaries.h"
+#include "controllers/changes.h"
 #include "controllers/lease_stops.h"
 #include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
@@ -578,6 +579,7 @@ static void settle(struct core *core, bool pauses_control)
     }
     core->members_changed = false;
     volume_requests_settle(core);
+    control_deliver_changes(core->control, core->store, core->now);
     if (!pauses_control && may_decide(core) && control_has_work(core->control, core->now.boot_ms)) {
         struct control_view view = control_view_of(core);
         control_run(core->control, &view, &core->control_output);
@@ -612,6 +614,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     size_t first = effects->count;
     clocks_observe(core);
     dispatch(core, event);
+    control_deliver_changes(core->control, core->store, core->now);
     submissions_send(core);
     if (core->started)
         settle(core, event->pauses_control);
@@ -620,6 +623,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     commits_leave_trail(core);
     pod_deletions_settle(core, first);
     submissions_settle(core, first);
+    control_deliver_changes(core->control, core->store, core->now);
     if (event->traces_messages)
         protocol_trace_effects(core, first);
     core->effects = core->control_output.effects = NULL;

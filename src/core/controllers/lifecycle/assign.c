@@ -108,6 +108,7 @@ static void choose_uid(const struct reconcile_context *ctx, const struct control
          uid == NULL && pod != NULL && pod->mirror.slot == slot; pod = pending_after(pod))
         if (pod->started_node == 0 && pod->mirror.template_hash == assignment->template_hash &&
             pod->mirror.mutation == assignment->mutation &&
+            store_object_by_uid(ctx->view->store, pod->mirror.pod_uid) != NULL &&
             pod_find(ctx->control, pod->mirror.pod_uid) == NULL &&
             store_assignment_of_pod(ctx->view->store, pod->mirror.pod_uid) == NULL)
             uid = pod->mirror.pod_uid;

@@ -15,10 +15,13 @@
 #include "model/object/statefulset_retention.h"
 #include "namespaces.h"
 #include "object_controller.h"
+#include "templates/saved.h"
 
 /* How long to wait for an unknown owner to arrive, such as from a briefly partitioned node. */
 #define UNKNOWN_OWNER_MS 60000
 #define REPORT_AGAIN_MS  3600000
+/* How often the template of a deleted workload is checked for remaining pods. */
+#define PODS_RECHECK_MS 2000
 
 /* Returns true if the owner at `index` was deleted. If two nodes created that owner concurrently,
  * both UIDs are listed. Only the later entry, which won, gets a tombstone. */
@@ -204,7 +207,8 @@ static void find_all_waiting(struct dependents *dependents, const char *key)
 static void note_dependent(void *context, const char *key)
 {
     struct dependents *dependents = context;
-    if (dependents->count < DEPENDENTS_MAX && !is_waiting(dependents, key))
+    if (dependents->count < DEPENDENTS_MAX && !is_waiting(dependents, key) &&
+        !saved_awaits_pods(dependents->store, key))
         (void)snprintf(dependents->keys[dependents->count++], MODEL_KEY_TEXT_BYTES_MAX, "%s", key);
 }
 
@@ -348,6 +352,8 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return end_dependents(view, writer);
     if (owners_of(view) == OWNERS_DELETED || namespaces_has_lost(view) || has_lost_mark(view)) {
         boot_ms_t retry_boot_ms = BOOT_MS_NEVER;
+        if (saved_awaits_pods(view->store, view->object->key))
+            return view->now.boot_ms + PODS_RECHECK_MS;
         if (!has_lost_mark(view) && namespaces_defer_deletion(view, &retry_boot_ms))
             return retry_boot_ms;
         if (namespaces_has_lost(view) || has_lost_mark(view) ||

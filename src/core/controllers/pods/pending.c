@@ -19,10 +19,17 @@ static bool write_pending(const struct reconcile_context *ctx,
                           const struct buf *body)
 {
     ctx->control->run_bytes += workload->attempt_bytes + 2 * parse_cost_bytes(bytes_of_buf(body));
-    return ctx->output->write_object(ctx->output->context,
-                                     &(struct control_write){.key = key,
-                                                             .body = bytes_of_buf(body),
-                                                             .creator_key = workload->key});
+    const bool is_written = ctx->output->write_object(
+        ctx->output->context, &(struct control_write){.key = key,
+                                                      .body = bytes_of_buf(body),
+                                                      .creator_key = workload->key});
+    /* This reconciliation may still fill the slot, before the change is delivered. */
+    const struct store_object *object = store_object(ctx->view->store, key);
+    if (object != NULL)
+        (void)workload_ensure(ctx->control, object->uid, key);
+    if (is_written)
+        pending_key_changed(ctx->control, ctx->view->store, key, ctx->view->now.boot_ms);
+    return is_written;
 }
 
 bool pending_create(const struct reconcile_context *ctx, const struct control_workload *workload,

@@ -1,6 +1,9 @@
-/* Decides which objects a change concerns, and runs their controllers. */
+/* Decides which objects a change concerns, and which controllers they have. */
+#include "reconcile/objects.h"
+
 #include <string.h>
 
+#include "base/assert.h"
 #include "claims/matching.h"
 #include "control_internal.h"
 #include "model/encoding/json_search.h"
@@ -16,13 +19,6 @@
 #include "state/owner_index.h"
 #include "state/work_queue.h"
 #include "writes/writer.h"
-
-/* Maximum objects per call, so that deleting a large namespace does not stall the agent. */
-#define OBJECTS_PER_RUN 32
-
-/* Retry delay after a failed write, such as when this node's clock is ahead or the store is
- * full. */
-#define RETRY_MS 5000
 
 /* ConfigMaps and Secrets that change within this time cause a single restart. */
 #define RELOAD_DELAY_MS 200
@@ -58,7 +54,7 @@ struct marking {
     bool here;
 };
 
-static bool concerns(const struct object_controller *controller, const struct object_view *view)
+bool objects_concerns(const struct object_controller *controller, const struct object_view *view)
 {
     return controller->kind != NULL ? model_key_kind(view->object->key) == controller->kind
                                     : controller->concerns(view);
@@ -71,7 +67,7 @@ static void mark(const struct marking *marking, const struct store_object *objec
     if (status_collector_concerns(marking->store, object))
         task_due(&marking->control->tasks, object->key, marking->now.boot_ms, false);
     for (size_t i = 0; i < CONTROLLERS_COUNT; i++)
-        if (concerns(controllers[i], &view)) {
+        if (objects_concerns(controllers[i], &view)) {
             task_due(&marking->control->tasks, object->key, marking->now.boot_ms, marking->here);
             return;
         }
@@ -214,6 +210,7 @@ void control_object_written(struct control *control, const struct store *store, 
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
     size_t prefix_bytes = strlen(model_key_prefix(&model_kind_namespace, "", prefix));
     const struct model_kind_info *kind = model_key_kind(key);
+    ASSERT(!control->is_reconciling);
     if (object == NULL) { /* Queue the owners, which may have to recreate the deleted object. */
         owned_each_owner(&control->tasks, key, mark_related, &marking);
         claim_templates_each_set(key, mark_related, &marking);
@@ -261,92 +258,16 @@ void control_object_written(struct control *control, const struct store *store, 
         mark_contents(&marking, key + prefix_bytes);
 }
 
-/* Returns a view to be freed with `workload_view_fini`, or NULL for per-node workloads and other
- * objects. */
-static const struct workload_view *view_workload(const struct reconcile_context *ctx,
-                                                 const struct store_object *object,
-                                                 struct workload_view *ret_view)
+const struct object_controller *objects_controller(size_t index)
 {
-    struct control_workload *workload = workload_find(ctx->control, object->uid);
-    if (workload == NULL || workload->controller->per_node)
-        return NULL;
-    workload_refresh(ctx, workload);
-    bool valid = workload->spec != NULL;
-    if (valid) {
-        run_refresh(ctx->view, workload);
-        workload_view_init(ctx->control, ctx->view, workload, workload->spec, ret_view);
-    }
-    return valid ? ret_view : NULL;
+    return index < CONTROLLERS_COUNT ? controllers[index] : NULL;
 }
 
-static void release_spec(const struct reconcile_context *ctx, const uint8_t uid[static 16])
+void objects_queue_namespace(const struct reconcile_context *ctx, const char *name)
 {
-    struct control_workload *workload = workload_find(ctx->control, uid);
-    if (workload != NULL)
-        workload_release_spec(ctx->control, workload);
-}
-
-static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
-                           struct namespace_survey *survey)
-{
-    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
-    for (size_t i = 0; i < CONTROLLERS_COUNT; i++) {
-        struct object_outcome outcome = {.failed = false};
-        struct object_writer writer = {
-            .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
-        struct object_view view = {.object = store_object(ctx->view->store, key),
-                                   .store = ctx->view->store,
-                                   .control = ctx->control,
-                                   .cluster = ctx->view,
-                                   .now = ctx->view->now,
-                                   .lacks_majority = ctx->view->lacks_majority,
-                                   .autoscalers = &ctx->control->autoscalers,
-                                   .survey = survey};
-        if (view.object == NULL || !model_key_parse(key, &writer.key))
-            return BOOT_MS_NEVER;
-        if (!concerns(controllers[i], &view) ||
-            (!controllers[i]->finalizes && model_deletion_of(view.object->body).marked))
-            continue;
-        ctx->control->run_bytes += parse_cost_bytes(view.object->body);
-        memcpy(writer.uid, view.object->uid, sizeof(writer.uid));
-        struct workload_view workload = {.slots = NULL};
-        view.workload = view_workload(ctx, view.object, &workload);
-        writer.run_bytes_before = ctx->control->run_bytes;
-        boot_ms_t boot_ms = controllers[i]->reconcile(&view, &writer);
-        workload_view_fini(&workload);
-        release_spec(ctx, writer.uid);
-        if (outcome.queues_contents)
-            mark_contents(&(struct marking){.control = ctx->control,
-                                            .store = ctx->view->store,
-                                            .now = ctx->view->now,
-                                            .here = true},
-                          writer.key.name);
-        /* A controller that has spent its budget asks to continue at once, and would repeat a
-         * failed write at that rate. */
-        if (outcome.lacks_quota || (outcome.failed && object_writer_is_spent(&writer)) ||
-            ((outcome.failed || object_writer_has_missed_objects(&writer)) &&
-             boot_ms > ctx->view->now.boot_ms + RETRY_MS))
-            boot_ms = ctx->view->now.boot_ms + RETRY_MS;
-        next_boot_ms = boot_ms < next_boot_ms ? boot_ms : next_boot_ms;
-    }
-    return next_boot_ms;
-}
-
-void tasks_run(const struct reconcile_context *ctx)
-{
-    struct object_tasks *tasks = &ctx->control->tasks;
-    struct namespace_survey survey = {.name = ""};
-    for (int i = 0; i < OBJECTS_PER_RUN && ctx->control->run_bytes <= RUN_BYTES_MAX &&
-                    tasks_deadline(tasks) <= ctx->view->now.boot_ms;
-         i++) {
-        char key[MODEL_KEY_TEXT_BYTES_MAX];
-        if (!tasks_take(ctx, key))
-            continue;
-        store_enter(ctx->view->store, key);
-        boot_ms_t next_boot_ms = model_status_is_key(key) ? status_collector_run(ctx, key)
-                                                          : reconcile(ctx, key, &survey);
-        store_leave(ctx->view->store);
-        if (next_boot_ms != BOOT_MS_NEVER)
-            task_due(tasks, key, next_boot_ms, false);
-    }
+    mark_contents(&(struct marking){.control = ctx->control,
+                                    .store = ctx->view->store,
+                                    .now = ctx->view->now,
+                                    .here = true},
+                  name);
 }

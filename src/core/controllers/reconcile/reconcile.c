@@ -5,6 +5,7 @@
 #include "pods/pending.h"
 #include "pods/quota_wait.h"
 #include "scheduling/scheduling.h"
+#include "templates/retention.h"
 
 /* Stops local pods whose workload was deleted or scaled down. */
 static void stop_unwanted(const struct reconcile_context *ctx,
@@ -260,6 +261,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     ctx->control->reconciles_count++;
     workload_refresh(ctx, workload);
     affinity_refresh(ctx, workload);
+    retention_load_stable(ctx->view->store, workload);
     note_healing(ctx, workload);
     unreachable_reconcile(ctx, workload);
     mirrors_reconcile(ctx, workload);
@@ -279,6 +281,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     } else if (workload->orphans) {
         pending_release(ctx, workload);
     }
+    retention_reconcile(ctx, workload);
     adopted_wake_parent(ctx, workload);
     ctx->control->run_bytes += reconcile_cost_bytes(ctx->control, workload);
     leases_reconcile(ctx, workload);

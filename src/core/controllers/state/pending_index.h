@@ -1,5 +1,5 @@
 /* An index of the mirrors that have no node: the Pending pods of workloads (docs/adr/0181). It is
- * updated as soon as the store changes, so a node never takes a slot without seeing its pod. */
+ * updated before each reconciliation, so a node never takes a slot without seeing its pod. */
 #ifndef SHOAL_CONTROLLERS_STATE_PENDING_INDEX_H
 #define SHOAL_CONTROLLERS_STATE_PENDING_INDEX_H
 

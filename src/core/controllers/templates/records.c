@@ -200,6 +200,24 @@ void records_delete(const struct reconcile_context *ctx, const struct control_wo
     (void)put(ctx, workload, key_of(workload, name), NULL, NULL);
 }
 
+void records_rewrite(const struct control *control, const struct store *store,
+                     const struct control_workload *workload, const struct store_object *deleted,
+                     const struct control_output *output)
+{
+    if (workload->terminating || store_object_by_uid(store, workload->uid) == NULL ||
+        store_raw_object(store, deleted->key) != NULL)
+        return;
+    WORKLOAD_PODS_FOREACH (pod, workload) {
+        const struct wire_assignment *own = store_assignment(store, control->config.node, pod->uid);
+        if (own != NULL && own->mutation != 0 && pod->state != POD_ASSIGNED &&
+            !pod_is_finished(pod) &&
+            strcmp(key_of(workload, records_name_of(workload, own)).text, deleted->key) == 0)
+            output->submit(output->context, &(struct control_request){.verb = CONTROL_APPLY,
+                                                                      .key = deleted->key,
+                                                                      .body = deleted->body});
+    }
+}
+
 /* ---- Failures */
 
 const struct store_object *records_failure(const struct store *store,

@@ -47,6 +47,10 @@ bool records_is_newest(const struct record_name *name);
  * false if the store rejects it. */
 bool records_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                    const struct admission_record *record);
+/* Submits a deleted record again if a local pod runs its mutated template. */
+void records_rewrite(const struct control *control, const struct store *store,
+                     const struct control_workload *workload, const struct store_object *deleted,
+                     const struct control_output *output);
 void records_delete(const struct reconcile_context *ctx, const struct control_workload *workload,
                     struct record_name name);
 

@@ -40,19 +40,8 @@ static bool decode_template(struct user_search *search, struct bytes body)
     return body.size_bytes > 0 && model_workload_decode(body, &search->spec, &ignored) == 0;
 }
 
-static bool skip_other_version(void *context, const struct store_object *version)
-{
-    struct user_search *search = context;
-    search->has_template = memcmp(version->uid, search->workload_uid, sizeof(version->uid)) == 0 &&
-                           decode_template(search, version->body) &&
-                           search->spec.template_hash == search->template_hash;
-    return !search->has_template;
-}
-
-/* A pod that outlives its workload has its template only in the history of the workload's key. */
 static void load_template(struct user_search *search, const struct wire_assignment *assignment)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (memcmp(search->workload_uid, assignment->slot.workload_uid, 16) == 0 &&
         search->template_hash == assignment->template_hash &&
         search->mutation == assignment->mutation)
@@ -62,12 +51,6 @@ static void load_template(struct user_search *search, const struct wire_assignme
     search->mutation = assignment->mutation;
     search->has_template = decode_template(
         search, control_assignment_body(search->control, &search->view, assignment));
-    /* The history lacks the volumes that an admission webhook has added. */
-    if (search->has_template || assignment->mutation != 0)
-        return;
-    (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
-                   (const char *)assignment->workload_key.data);
-    store_each_version(search->view.store, key, skip_other_version, search);
 }
 
 /* Rules out most pods without decoding their template. A template either names the PVC, or the

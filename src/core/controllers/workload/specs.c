@@ -17,6 +17,7 @@
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
 #include "pods/unreachable.h"
+#include "templates/retention.h"
 #include "workload/kept_slots.h"
 
 /* The work budget for one placement attempt is the object's size divided by ATTEMPT_SHARE, plus
@@ -68,6 +69,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     workload_remove(control, workload);
     free_spec(control, workload);
     run_free(workload);
+    retention_free(control, workload);
     pending_forget(control, workload);
     admission_free(workload);
     profiles_free(control, workload);

@@ -27,8 +27,12 @@ void object_submit(const struct object_writer *writer, const struct control_writ
     const struct model_kind_info *kind = model_key_kind(write->key);
     writer->ctx->control->run_bytes +=
         parse_cost_bytes(write->body) + (kind != NULL && kind->standalone ? POD_WRITE_BYTES : 0);
+    MEM_AUTO char *key = mem_strdup(write->key); /* It may point into the store. */
     if (object_writer_has_missed_objects(writer) || !output->write_object(output->context, write))
         writer->outcome->failed = true;
+    else if (store_object(writer->ctx->view->store, key) != NULL)
+        /* The controller may list its dependents again before the change is delivered. */
+        owned_note(&writer->ctx->control->tasks, key, store_object(writer->ctx->view->store, key));
 }
 
 static bool is_own(const struct object_writer *writer, const struct store_object *object)

@@ -5,6 +5,7 @@
 #include "acme/controller.h"
 #include "alerts/controller.h"
 #include "base/bytes.h"
+#include "controllers/changes.h"
 #include "core_internal.h"
 #include "gateway/controller.h"
 #include "model/kind.h"
@@ -156,19 +157,22 @@ void records_mark_object(struct core *core, const char *key)
         return;
     store_enter(core->store, key);
     const struct store_object *object = store_object(core->store, key);
-    const struct store_object *quarantined = store_quarantined_object(core->store, key);
-    if (is_workload(object)) {
-        control_object_changed(core->control, object->uid, key, core->now.boot_ms);
+    uint8_t uid[16];
+    if (is_workload(object))
         services_workload_changed(core->services, object->uid);
-    }
-    control_name_changed(core->control, key, core->now.boot_ms);
+    else if (object != NULL && control_template_owner(key, uid))
+        services_workload_changed(core->services, uid);
     services_object_changed(core->services, key);
     acme_object_changed(core->certificates, core->store, key, core->now.boot_ms);
     gateways_object_changed(core->gateways, core->store, key, core->now.boot_ms);
     alerts_object_changed(core->alerts, key, core->now.boot_ms);
-    if (quarantined == NULL)
-        control_object_written(core->control, core->store, key, core->takes_write, core->now);
     store_leave(core->store);
+    control_queue_change(core->control, key,
+                         core->in_controller_write ? CONTROL_CHANGE_CONTROLLER
+                         : core->takes_write       ? CONTROL_CHANGE_CLIENT
+                                                   : CONTROL_CHANGE_OTHER);
+    if (!core->in_controller_write)
+        control_deliver_changes(core->control, core->store, core->now);
 }
 
 void records_mark_node(struct core *core, uint64_t node)

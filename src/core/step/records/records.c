@@ -1,6 +1,7 @@
 /* Propagates changes of the store, and applies the records that peers send. */
 #include <string.h>
 
+#include "controllers/changes.h"
 #include "core_internal.h"
 #include "model/kind.h"
 #include "model/object/status_register.h"
@@ -148,6 +149,9 @@ static bool is_own_status(const struct core *core, const char *key)
 static void mark(struct core *core, const struct store_change *change)
 {
     if (change->type == WIRE_MESSAGE_OBJECT) {
+        if (change->visible && change->before != NULL && !core->config.safe_mode)
+            control_queue_displaced(core->control, core->store, change->before,
+                                    &core->control_output);
         pods_object_changed(core, change);
         records_mark_object(core, change->key);
         mark_status(core, change);

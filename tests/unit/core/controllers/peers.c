@@ -13,6 +13,8 @@ bool peers_cut, peers_full;
 static struct wire_member records[PEERS];
 static struct control_member members[PEERS];
 static uint64_t now_ms;
+/* While controllers run, collects the NUL-terminated keys that they write. Otherwise NULL. */
+static struct buf *written;
 
 struct instant peers_now(void)
 {
@@ -65,7 +67,10 @@ bool peers_write(void *context, const struct control_write *write)
     if (change.verdict == STORE_DUPLICATE)
         return true;
     store_put_record(peer->store, &change, &payload);
-    control_object_written(peer->control, peer->store, write->key, true, peers_now());
+    if (written != NULL)
+        buf_append(written, write->key, strlen(write->key) + 1);
+    else
+        control_object_written(peer->control, peer->store, write->key, true, peers_now());
     if (peers_cut)
         buf_append(&peer->sent, payload.data, payload.size_bytes);
     else
@@ -122,7 +127,12 @@ static void run(struct peer *peer)
                                           .effects = &peer->effects,
                                           .write_object = peers_write,
                                           .publish_status = publish_status};
+    buf_auto_t keys = BUF_INIT;
+    written = &keys;
     control_run(peer->control, &view, &output);
+    written = NULL;
+    for (const char *key = buf_text(&keys); *key != '\0'; key += strlen(key) + 1)
+        control_object_written(peer->control, peer->store, key, true, peers_now());
 }
 
 void peers_pass(uint64_t ms)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/load.h"
@@ -13,6 +14,7 @@
 static struct cluster c;
 static uint64_t tickets[16]; /* Of the webhook calls that await their responses. */
 static size_t tickets_count;
+static const char *mutated; /* The Pod that the webhook returns, or "". */
 
 static void note_call(const struct effects *effects)
 {
@@ -29,6 +31,7 @@ static void setup(void)
     c.pods_run = true;
     c.step_ended = note_call;
     tickets_count = 0;
+    mutated = "";
     cluster_start(&c, 0);
     cluster_run(&c, 20000);
 }
@@ -76,6 +79,7 @@ static void run_webhook(uint64_t duration_ms, bool is_down)
         const struct admit_response response = {
             .ticket = tickets_count > 0 ? tickets[--tickets_count] : 0,
             .message = is_down ? "no response" : NULL,
+            .object = bytes_of_string(mutated),
             .is_incomplete = is_down};
         if (response.ticket != 0)
             cluster_step(&c, 0,
@@ -119,6 +123,28 @@ START_TEST(an_assignment_without_its_record_admits_no_replacement)
     ck_assert_uint_eq(c.peers[0].pods_started, 0);
     run_webhook(70000, false);
     ck_assert_uint_eq(c.peers[0].pods_started, 1);
+}
+END_TEST
+
+/* The other side of a partition deletes the record once it has forgotten the pod's node. */
+START_TEST(the_record_of_a_mutated_pod_lasts_until_the_pod_is_gone)
+{
+    char key[256] = "";
+    mutated = "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"labels\":{\"a\":\"b\"}},"
+              "\"spec\":{\"containers\":[{\"image\":\"m\",\"name\":\"c\"}]}}";
+    apply_webhook();
+    apply_deployment(1, "i", false);
+    run_webhook(3000, false);
+    ck_assert_uint_eq(c.peers[0].pods_started, 1);
+    core_each_object(c.peers[0].core, RECORDS, copy_key, key);
+    c.pods_linger = true;
+    (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, CORE_DELETE, "deployments.apps/default/d", "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 5000);
+    ck_assert(cluster_has(&c, 0, key));
+    c.pods_linger = false;
+    cluster_run(&c, 5000);
+    ck_assert(!cluster_has(&c, 0, key));
 }
 END_TEST
 
@@ -167,6 +193,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_pod_older_than_the_webhook_is_replaced_while_it_is_down);
     tcase_add_test(tcase, an_assignment_without_its_record_admits_no_replacement);
+    tcase_add_test(tcase, the_record_of_a_mutated_pod_lasts_until_the_pod_is_gone);
     tcase_add_test(tcase, a_replica_added_during_a_rollout_waits_for_the_webhook);
     tcase_add_loop_test(tcase, added_replicas_are_divided_once, 0, 2);
     suite_add_tcase(suite, tcase);

@@ -1,0 +1,128 @@
+#include "templates/saved.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/ascii.h"
+#include "base/memory_auto.h"
+#include "controllers/changes.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "model/object/revision.h"
+#include "model/validation/canonical.h"
+#include "objects/object_controller.h"
+
+#define SAVED_PREFIX   "jobprogresses.shoal.dev/"
+#define SAVED_TEMPLATE ".template."
+#define SAVED_STABLE   ".stable"
+
+static struct saved_key saved_key_with(const struct control_workload *workload, const char *suffix)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    struct model_key owner = {.namespace_name = ""};
+    struct saved_key key;
+    (void)model_key_parse(workload->key, &owner);
+    (void)snprintf(key.text, sizeof(key.text), SAVED_PREFIX "%s/%s%s", owner.namespace_name,
+                   model_uid_format(workload->uid, uid), suffix);
+    return key;
+}
+
+struct saved_key saved_template_key(const struct control_workload *workload, uint64_t template_hash)
+{
+    char suffix[sizeof(SAVED_TEMPLATE) + 16];
+    (void)snprintf(suffix, sizeof(suffix), SAVED_TEMPLATE "%016" PRIx64, template_hash);
+    return saved_key_with(workload, suffix);
+}
+
+struct saved_key saved_stable_key(const struct control_workload *workload)
+{
+    return saved_key_with(workload, SAVED_STABLE);
+}
+
+/* Users choose how the names of other JobProgress objects begin, but a whole UID follows. */
+bool control_template_owner(const char *key, uint8_t ret_uid[static 16])
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (!string_has_prefix(key, SAVED_PREFIX))
+        return records_workload_of(key, ret_uid);
+    const char *name = strrchr(key, '/') + 1;
+    (void)snprintf(uid, sizeof(uid), "%.36s", name);
+    const char *suffix = name + strlen(uid);
+    return string_has_prefix(suffix, SAVED_TEMPLATE) &&
+           strlen(suffix) == strlen(SAVED_TEMPLATE) + 16 && model_uid_parse(uid, ret_uid);
+}
+
+bool saved_awaits_pods(const struct store *store, const char *key)
+{
+    uint8_t uid[16];
+    bool has_pods = false;
+    if (control_template_owner(key, uid))
+        store_each_assignment_brief_of(store, uid, note_unfinished_pod, &has_pods);
+    return has_pods;
+}
+
+static bool read_saved_number(struct bytes spec, const char *name, uint64_t *ret_number)
+{
+    char text[17];
+    return slice_text(slice_member(spec, name), text, sizeof(text)) &&
+           model_node_id_parse(text, strlen(text), ret_number) == 16;
+}
+
+struct saved_template saved_read(const struct store_object *object)
+{
+    const struct saved_template none = {.generation = 0};
+    if (object == NULL)
+        return none;
+    const struct bytes spec = slice_member(object->body, "spec");
+    struct saved_template saved = {.body = slice_from_member(object->body, "version"),
+                                   .writer = object->version.node};
+    if (saved.body.size_bytes > 0) /* It is the last member, so only a brace follows. */
+        saved.body.size_bytes--;
+    return read_saved_number(spec, "templateHash", &saved.template_hash) &&
+                   read_saved_number(spec, "generation", &saved.generation)
+               ? saved
+               : none;
+}
+
+static bool add_saved_hash(void *context, const struct store_object *object)
+{
+    const struct saved_template saved = saved_read(object);
+    if (saved.generation != 0)
+        buf_append(context, &saved.template_hash, sizeof(saved.template_hash));
+    return true;
+}
+
+void saved_list(const struct store *store, const struct control_workload *workload,
+                struct buf *hashes)
+{
+    store_each_object(store, saved_key_with(workload, SAVED_TEMPLATE).text, add_saved_hash, hashes);
+}
+
+bool saved_write(const struct reconcile_context *ctx, const struct control_workload *workload,
+                 const char *key, const struct saved_template *saved)
+{
+    struct control_write write = {.key = key, .creator_key = workload->key};
+    struct model_key owner;
+    MEM_AUTO char *body = NULL;
+    if (!model_key_parse(workload->key, &owner))
+        return false;
+    if (saved != NULL) {
+        json_t *version = slice_parse(saved->body);
+        /* These are large, and no pod depends on them. */
+        (void)json_object_del(field_at(version, "metadata"), "managedFields");
+        (void)json_object_del(field_at(version, "metadata.annotations"), MODEL_ANNOTATION_APPLIED);
+        json_auto_t *json = json_pack(
+            "{s:s, s:s, s:{s:s, s:s, s:[o]}, s:{s:o, s:o}, s:o*}", "apiVersion", "shoal.dev/v1",
+            "kind", "JobProgress", "metadata", "name", strrchr(key, '/') + 1, "namespace",
+            owner.namespace_name, "ownerReferences", model_owner_reference(&owner, workload->uid),
+            "spec", "generation", json_sprintf("%016" PRIx64, saved->generation), "templateHash",
+            json_sprintf("%016" PRIx64, saved->template_hash), "version", version);
+        body = model_dump_generated(json, &write.body.size_bytes);
+        write.body.data = (const uint8_t *)body;
+        object_derive_uid(workload->uid, key, store_last_deletion(ctx->view->store, key),
+                          write.uid);
+    }
+    ctx->control->run_bytes += workload->attempt_bytes + 2 * parse_cost_bytes(write.body);
+    return ctx->output->write_object(ctx->output->context, &write);
+}
