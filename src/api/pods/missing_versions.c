@@ -54,8 +54,7 @@ void missing_versions_free(struct api *api)
 
 /* ---- The version has not arrived yet */
 
-/* Returns true if the pod's version is missing and can still arrive. An older one than the stored
- * version cannot, because nodes do not exchange history. */
+/* Returns true if the pod's version is missing. An old one arrives as a saved template. */
 static bool is_early(struct api *api, const struct wire_assignment *assignment)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -67,7 +66,6 @@ static bool is_early(struct api *api, const struct wire_assignment *assignment)
         return true;
     /* A standalone Pod is visible as soon as its object is. */
     return !model_kind_info(key.kind)->standalone &&
-           (workload.version.hlc < assignment->object_generation || assignment->mutation != 0) &&
            core_assignment_body(api->host.core, assignment).size_bytes == 0;
 }
 

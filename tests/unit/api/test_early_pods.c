@@ -294,14 +294,19 @@ START_TEST(a_pod_that_ends_while_hidden_is_never_reported)
 }
 END_TEST
 
-static void show_without_version(void)
+static void outwait_version(void)
 {
-    deliver(&started);
-    expect_pods(0, "");
     for (uint32_t i = 1; i <= 50; i++) {
         rig_turn(&rig, 100);
         hear_from_peer(1, i);
     }
+}
+
+static void show_without_version(void)
+{
+    deliver(&started);
+    expect_pods(0, "");
+    outwait_version();
     expect_pods(1, "");
 }
 
@@ -367,6 +372,8 @@ START_TEST(a_pod_without_its_version_does_not_affect_others_in_a_list)
     deliver(&versions[2]);
     deliver(&started);
     deliver(&stray);
+    expect_pods(1, "web"); /* The other pod's template may still be saved. */
+    outwait_version();
     request("GET", PODS "/web-stray", NULL, 200);
     request("GET", PODS "?labelSelector=app%3Dweb", NULL, 200);
     ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 1);
