@@ -134,7 +134,7 @@ struct write {
     char key[MODEL_KEY_TEXT_BYTES_MAX], companion_key[MODEL_KEY_TEXT_BYTES_MAX];
     bool is_first_store;     /* It stores a pod or an implicit object that clients have seen. */
     int64_t replicas_before; /* -1 if there was no replica count. */
-    long revision_before;    /* For a server-side apply to a Deployment; otherwise 0. */
+    long revision_before;    /* For a write to a Deployment; otherwise 0. */
 };
 
 /* ---- For handlers and stages */

@@ -86,7 +86,7 @@ static void respond_object(const struct write *write, const struct core_object *
         quarantine_warn(write->request, json);
     if (!dry_run)
         changes_served(write->request, write->path.kind, json);
-    /* In Kubernetes, a controller raises the number later. Terraform fails if an apply does. */
+    /* In Kubernetes, a controller raises the number later. Terraform fails if a write does. */
     if (write->revision_before != 0)
         (void)json_object_set_new(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_REVISION,
                                   json_sprintf("%ld", write->revision_before));
@@ -226,9 +226,10 @@ static bool seal_body(struct write *write)
     return result >= 0;
 }
 
-static long applied_revision(const struct write *write)
+static long current_revision(const struct write *write)
 {
-    if (write->config == NULL || write->path.kind->revisions == NULL)
+    if (write->path.name == NULL || write->path.kind->revisions == NULL ||
+        !model_kind_is_workload(write->path.kind->revisions))
         return 0;
     json_auto_t *current = object_find(write->api, &write->path);
     return model_revision_of(current);
@@ -248,7 +249,7 @@ static bool record_base(struct write *write)
     write->replicas_before = exists && !quarantine_shows_raw(write->api, &current)
                                  ? recorder_replicas(write->api, kind, &current)
                                  : -1;
-    write->revision_before = applied_revision(write);
+    write->revision_before = current_revision(write);
     write->is_first_store =
         !exists &&
         (kind->standalone ? model_pod_given_uid(request->body, pod_uid)
