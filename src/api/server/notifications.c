@@ -265,6 +265,41 @@ static void note_owners(struct api *api, const char *key, bool is_new)
         }
 }
 
+/* Returns the body of a changed or deleted object. It is empty if a deleted one was large. */
+static struct bytes last_body(struct api *api, const char *key, const struct effect *effect)
+{
+    struct core_object object;
+    struct wire_object deleted;
+    wire_arena_reset(&api->arena);
+    if (effect->change != EFFECT_VANISHED && core_object(api->host.core, key, &object))
+        return object.body;
+    if (effect->payload.size_bytes > 0 &&
+        wire_object_decode(effect->payload, &api->arena, &deleted) == WIRE_OK)
+        return deleted.body;
+    return (struct bytes){.data = NULL};
+}
+
+/* Reports the objects that count a Pod even if it has no assignment. */
+static void note_pod_counters(struct api *api, const char *namespace_name, struct bytes pod)
+{
+    struct model_mirror mirror;
+    struct model_owner owner;
+    struct model_key key;
+    struct core_object object;
+    note_all(api, MODEL_KIND_PODDISRUPTIONBUDGET, namespace_name);
+    if (pod.size_bytes == 0) {
+        for (enum model_kind kind = 0; kind < MODEL_KINDS_COUNT; kind++)
+            if (api_kind(model_kind_info(kind))->status == workload_status)
+                note_all(api, kind, namespace_name);
+    } else if (model_pod_mirror_read(pod, &mirror) && mirror.node == 0 &&
+               model_controller_of(pod, &owner) && model_key_parse(owner.key, &key) &&
+               core_object(api->host.core, owner.key, &object)) {
+        (void)note_stored(api, &object);
+        note_owners(api, owner.key, false);
+        note_counters(api, &key, mirror.template_hash);
+    }
+}
+
 /* Finds the key of the object whose status is stored under `key`. */
 static bool status_find_object(struct api *api, const char *key,
                                char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
@@ -331,6 +366,8 @@ void api_changed(struct api *api, const struct effect *effect)
         struct model_key parsed;
         if (kind != NULL && kind->namespaced && model_key_parse(key, &parsed))
             note_all(api, MODEL_KIND_RESOURCEQUOTA, parsed.namespace_name);
+        if (kind != NULL && kind->standalone && model_key_parse(key, &parsed))
+            note_pod_counters(api, parsed.namespace_name, last_body(api, key, effect));
         note_owners(api, key, effect->change == EFFECT_APPEARED);
     }
 }

@@ -5,12 +5,14 @@
 
 #include "client.h"
 #include "model/encoding/json_field.h"
+#include "watcher.h"
 
 #define SERVICES  "/api/v1/namespaces/default/services"
 #define INGRESSES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
 #define BUDGETS   "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 #define AUTOSCALERS(version)                                                                       \
     "/apis/autoscaling/" version "/namespaces/default/horizontalpodautoscalers"
+#define MERGE       "application/merge-patch+json"
 #define DRY_RUN     "?dryRun=All"
 #define DIAGNOSTICS "application/json;shoal=diagnostics"
 #define TABLE       "application/json;as=Table;v=v1;g=meta.k8s.io"
@@ -87,19 +89,81 @@ START_TEST(a_new_object_has_the_status_that_kubernetes_gives_it)
 }
 END_TEST
 
-START_TEST(an_apply_responds_with_the_previous_revision_number)
+START_TEST(an_update_responds_with_the_previous_revision_number)
 {
     char changed[] = DEPLOYMENT("a", 0);
     again("POST", DEPLOYMENTS, changed, 201);
     rig_turn(&rig, 2000);
     strstr(changed, "web:1")[4] = '2';
     response_free(&response);
-    ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=a&force=true", "application/apply-patch+yaml",
-        changed, &response);
+    if (_i == 0)
+        ask(&rig, "PATCH", DEPLOYMENTS "/a?fieldManager=a&force=true",
+            "application/apply-patch+yaml", changed, &response);
+    else
+        ask(&rig, _i == 1 ? "PATCH" : "PUT", DEPLOYMENTS "/a", _i == 1 ? MERGE : NULL, changed,
+            &response);
     ck_assert_msg(strstr(response.text, "revision\":\"1\"") != NULL, "%s", response.text);
     rig_turn(&rig, 2000);
     again("GET", DEPLOYMENTS "/a", NULL, 200);
     ck_assert_ptr_nonnull(strstr(response.text, "revision\":\"2\""));
+}
+END_TEST
+
+static void patch_deployment(const char *patch)
+{
+    response_free(&response);
+    ask(&rig, "PATCH", DEPLOYMENTS "/a", MERGE, patch, &response);
+    ck_assert_int_eq(response.status, 200);
+    rig_skip(&rig, 3000);
+    again("GET", DEPLOYMENTS "/a", NULL, 200);
+}
+
+static void create_unschedulable_deployment(void)
+{
+    char manifest[] = DEPLOYMENT("a", 0);
+    strstr(manifest, "100m")[3] = '0';
+    again("POST", DEPLOYMENTS, manifest, 201);
+}
+
+START_TEST(watchers_see_pending_pods_in_the_counts)
+{
+    static const char *const counts[][2] = {{DEPLOYMENTS, "object.status.updatedReplicas"},
+                                            {"/apis/apps/v1/replicasets", "object.status.replicas"},
+                                            {BUDGETS, "object.status.expectedPods"}};
+    struct rig_connection watch;
+    create_unschedulable_deployment();
+    again("POST", BUDGETS, "{metadata: {name: a}, spec: {minAvailable: 1, selector: {}}}", 201);
+    watcher_open(&rig, &watch, counts[_i][0], "", "");
+    for (int replicas = 3; replicas > 0; replicas -= 2) {
+        patch_deployment(replicas == 3 ? "{\"spec\":{\"replicas\":3}}"
+                                       : "{\"spec\":{\"replicas\":1}}");
+        json_auto_t *events = watcher_take(&watch, NULL);
+        const json_t *last = json_array_get(events, json_array_size(events) - 1);
+        ck_assert_int_eq(field_number(last, counts[_i][1], 0), replicas);
+    }
+    rig_hang_up(&watch);
+}
+END_TEST
+
+START_TEST(pending_pods_count_even_if_they_are_not_stored)
+{
+    create_unschedulable_deployment();
+    patch_deployment("{\"spec\":{\"replicas\":300}}");
+    ck_assert_int_eq(field_number(response.json, "status.replicas", 0), 300);
+    ck_assert_int_eq(field_number(response.json, "status.updatedReplicas", 0), 300);
+}
+END_TEST
+
+START_TEST(conditions_follow_a_pause_and_the_strategy)
+{
+    create_unschedulable_deployment();
+    patch_deployment("{\"spec\":{\"replicas\":1,\"paused\":true,"
+                     "\"strategy\":{\"type\":\"Recreate\",\"rollingUpdate\":null}}}");
+    ck_assert_str_eq(condition_field("Progressing", "status"), "Unknown");
+    ck_assert_str_eq(condition_field("Progressing", "reason"), "DeploymentPaused");
+    ck_assert_str_eq(condition_field("Available", "status"), "False");
+    patch_deployment("{\"spec\":{\"paused\":false}}");
+    ck_assert_str_eq(condition_field("Progressing", "status"), "True");
 }
 END_TEST
 
@@ -262,7 +326,10 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_new_object_has_the_status_that_kubernetes_gives_it, 0,
                         sizeof(initial) / sizeof(initial[0]));
-    tcase_add_test(tcase, an_apply_responds_with_the_previous_revision_number);
+    tcase_add_loop_test(tcase, an_update_responds_with_the_previous_revision_number, 0, 3);
+    tcase_add_loop_test(tcase, watchers_see_pending_pods_in_the_counts, 0, 3);
+    tcase_add_test(tcase, pending_pods_count_even_if_they_are_not_stored);
+    tcase_add_test(tcase, conditions_follow_a_pause_and_the_strategy);
     tcase_add_test(tcase, counts_of_zero_are_omitted);
     tcase_add_test(tcase, conditions_have_stable_times);
     tcase_add_test(tcase, writing_back_an_idle_deployment_keeps_its_autoscaler_active);

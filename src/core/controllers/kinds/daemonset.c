@@ -55,8 +55,9 @@ static void status(const struct workload_view *workload, json_t *status)
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
         current += slot->running > 0;
-        ready += slot->best.ready;
-        updated += slot->current;
+        /* During a surge, the old pod stands for its node. */
+        ready += slot->best.ready || (slot->kept != NULL && slot->kept->ready);
+        updated += slot->current && !slot->old;
         available += slot->serves;
     }
     json_auto_t *counts = json_pack(

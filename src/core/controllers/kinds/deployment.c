@@ -44,6 +44,8 @@ static void add_available(const struct workload_view *workload, json_t *status)
 {
     uint32_t replicas = replicas_to_run(workload), surge, unavailable;
     model_strategy_resolve(&workload->spec->strategy, replicas, &surge, &unavailable);
+    if (workload->spec->strategy.recreate)
+        unavailable = 0;
     uint32_t minimum = replicas > unavailable ? replicas - unavailable : 0;
     bool enough = workload->pods.available >= minimum;
     wall_ms_t since_wall_ms =
@@ -55,6 +57,14 @@ static void add_available(const struct workload_view *workload, json_t *status)
                                 : "Deployment does not have minimum availability.",
                          since_wall_ms);
     field_set_time(condition, "lastUpdateTime", since_wall_ms);
+}
+
+static void add_paused(const struct workload_view *workload, json_t *status)
+{
+    json_t *condition = status_condition(status, "Progressing", false, "DeploymentPaused",
+                                         "Deployment is paused", workload->written_wall_ms);
+    (void)json_object_set_new(condition, "status", json_string("Unknown"));
+    field_set_time(condition, "lastUpdateTime", workload->written_wall_ms);
 }
 
 static void add_progressing(const struct workload_view *workload, json_t *status)
@@ -78,15 +88,19 @@ static void status(const struct workload_view *workload, json_t *status)
         "replicas", pods->active + completed, "updatedReplicas", pods->updated + completed,
         "readyReplicas", (json_int_t)pods->ready, "availableReplicas", pods->available + completed);
     (void)json_object_update(status, counts);
-    if (replicas > pods->available)
+    const uint32_t expected = pods->active > replicas ? pods->active : replicas;
+    if (expected > pods->available)
         (void)json_object_set_new(status, "unavailableReplicas",
-                                  json_integer((json_int_t)(replicas - pods->available)));
+                                  json_integer((json_int_t)(expected - pods->available)));
     if (pods->completed > 0)
         (void)json_object_set_new(status, "completedReplicas", json_integer(completed));
     if (workload->adopted.revision != 0) /* See `rollout_status`. */
         (void)json_object_set_new(status, "revision", json_integer(workload->adopted.revision));
     add_available(workload, status);
-    add_progressing(workload, status);
+    if (workload->spec->paused)
+        add_paused(workload, status);
+    else
+        add_progressing(workload, status);
 }
 
 const struct controller controller_deployment = {

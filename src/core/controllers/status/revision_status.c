@@ -7,6 +7,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
+#include "status/pending_counts.h"
 #include "status/revision_status.h"
 
 void revision_copy_hash(const struct model_kind_info *workload, struct bytes revision,
@@ -42,8 +43,30 @@ static bool count_pod(void *context, const struct store_assignment_brief *assign
     return true;
 }
 
-bool revision_status(const struct control_view *view, const struct store_object *object,
-                     json_t *status)
+static void count_pending_pod(void *context, uint32_t slot, uint64_t template_hash)
+{
+    struct revision_use *use = context;
+    char hash[MODEL_REVISION_HASH_BYTES];
+    (void)slot;
+    use->all += strcmp(model_revision_hash(use->workload, template_hash, hash), use->hash) == 0;
+}
+
+static void count_pending_pods(const struct control *control, const struct control_view *view,
+                               const uint8_t workload_uid[static 16], struct revision_use *use)
+{
+    struct control_workload *workload = workload_find(control, workload_uid);
+    version_auto_t version = {.spec = NULL};
+    struct workload_view workload_view;
+    if (workload == NULL || pending_from(control, workload_uid, 0) == NULL ||
+        !version_current(view, workload, &version))
+        return;
+    workload_view_init(control, view, workload, version.spec, &workload_view);
+    pending_each(control, view->store, workload, &workload_view, count_pending_pod, use);
+    workload_view_fini(&workload_view);
+}
+
+bool revision_status(const struct control *control, const struct control_view *view,
+                     const struct store_object *object, json_t *status)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     if (object == NULL || !model_is_revision(object->key, object->body))
@@ -57,6 +80,7 @@ bool revision_status(const struct control_view *view, const struct store_object 
                                .min_ready_seconds = (uint32_t)json_integer_value(json)};
     revision_copy_hash(workload, object->body, use.hash);
     store_each_assignment_brief_of(view->store, owners[0].uid, count_pod, &use);
+    count_pending_pods(control, view, owners[0].uid, &use);
     json_auto_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
                                     use.ready, "availableReplicas", use.available,
                                     "observedGeneration", (json_int_t)object->generation);
@@ -107,5 +131,12 @@ void rollout_status(const struct control_view *view, const struct control_worklo
         /* Both a failure and a rollback write the revision. */
         field_set_time(progressing, "lastTransitionTime", hlc_wall_ms(now->version.hlc));
         field_set_time(progressing, "lastUpdateTime", hlc_wall_ms(now->version.hlc));
+    } else if (strcmp(json_text(result), ROLLOUT_COMPLETE) == 0 &&
+               strcmp(field_text(progressing, "status"), "True") == 0 &&
+               field_number(status, "replicas", 0) == field_number(status, "updatedReplicas", 0)) {
+        /* Scaling and lost pods do not reopen a rollout. */
+        (void)json_object_set_new(progressing, "reason", json_string("NewReplicaSetAvailable"));
+        (void)json_object_set_new(progressing, "message",
+                                  json_string("all pods run the current template"));
     }
 }

@@ -5,15 +5,15 @@
 #include "control_internal.h"
 
 /* Fills in the status of a revision object. Returns false for any other object. */
-bool revision_status(const struct control_view *view, const struct store_object *object,
-                     json_t *status);
+bool revision_status(const struct control *control, const struct control_view *view,
+                     const struct store_object *object, json_t *status);
 void revision_copy_hash(const struct model_kind_info *workload, struct bytes revision,
                         char hash[static MODEL_REVISION_HASH_BYTES]);
 
 #define ROLLOUT_COMPLETE "complete"
 #define ROLLOUT_FAILED   "failed"
 
-/* If the rollout has failed, updates the Progressing condition in `status`, if there is one. */
+/* Updates the Progressing condition in `status`, if there is one, from the rollout's result. */
 void rollout_status(const struct control_view *view, const struct control_workload *workload,
                     json_t *status);
 /* Returns the revision of the workload's current template, or NULL if there is none yet. */

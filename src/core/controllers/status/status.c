@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "control_internal.h"
+#include "status/pending_counts.h"
 #include "status/revision_status.h"
 
 #define PENDING_SHOWN_MAX 10
@@ -48,7 +49,8 @@ json_t *control_status(const struct control *control, const struct control_view 
     json_t *status = json_object();
     struct version version;
     const bool is_pod = workload != NULL && model_key_kind(workload->key)->standalone;
-    if (!is_pod && revision_status(view, store_object_by_uid(view->store, workload_uid), status))
+    if (!is_pod &&
+        revision_status(control, view, store_object_by_uid(view->store, workload_uid), status))
         return status;
     if (is_pod && workload->once.applies) {
         once_status(view, workload, status);
@@ -61,10 +63,11 @@ json_t *control_status(const struct control *control, const struct control_view 
     run_refresh(view, workload);
     struct workload_view workload_view;
     workload_view_init(control, view, workload, version.spec, &workload_view);
+    add_pending(control, view, workload, &workload_view, status);
+    pending_add_to_view(control, view->store, workload, &workload_view);
     workload->controller->status(&workload_view, status);
     rollout_status(view, workload, status);
     admission_status(view->store, workload, status);
-    add_pending(control, view, workload, &workload_view, status);
     workload_view_fini(&workload_view);
     version_fini(&version);
     return status;

@@ -99,7 +99,7 @@ START_TEST(a_successful_rollout_stays_complete)
     c.pods_run = false;
     cluster_kill(&c, 2);
     cluster_run(&c, 3 * DEADLINE_SECONDS * 1000);
-    expect_progress("ReplicaSetUpdated");
+    expect_progress("NewReplicaSetAvailable");
     expect_image("web:2");
 }
 END_TEST
@@ -240,7 +240,12 @@ START_TEST(a_full_node_fails_only_the_pods_that_name_it)
     cluster_run(&c, 60000);
     core_each_assignment(c.peers[0].core, count_rejected, &rejected_count);
     ck_assert_int_eq(rejected_count, _i == 0 ? 0 : 3);
-    expect_replicas(_i == 0 ? 3 : 1, _i == 0 ? 3 : 1);
+    struct core_object object;
+    ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
+    json_auto_t *status = core_workload_status(c.peers[1].core, object.uid);
+    ck_assert_int_eq(field_number(status, "readyReplicas", 0), _i == 0 ? 3 : 1);
+    if (_i == 0) /* Otherwise, the replicas alternate between Pending and failed pods. */
+        expect_replicas(4, 4);
     core_validate(c.peers[1].core);
 }
 END_TEST
