@@ -19,6 +19,7 @@ if client_only
   subdir_done()
 endif
 subdir('sim')
+subdir('compat/lifecycle')
 subdir('fuzz')
 subdir('bench')
 subdir('bench/load')

@@ -23,9 +23,9 @@ reference_start_apiserver() {
  "users": [{"name": "c", "user": {"token": "$reference_token"}}],
  "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}]}
 EOF
-    machine_spawn "$1" etcd "$dir/etcd" --data-dir "$dir/data"
+    machine_spawn "$1" etcd "$dir/etcd" --data-dir "$dir/data" --unsafe-no-fsync
     # With this version of etcd, WatchList would fail every watch that has no resource version.
-    machine_spawn "$1" apiserver "$dir/kube-apiserver" --feature-gates WatchList=false \
+    machine_spawn "$1" apiserver env GOGC=400 "$dir/kube-apiserver" --feature-gates WatchList=false \
         --etcd-servers http://127.0.0.1:2379 --cert-dir "$dir/certificates" \
         --advertise-address "$(machine_address "$1")" --service-cluster-ip-range 10.96.0.0/16 --allow-privileged \
         --token-auth-file "$dir/tokens.csv" --authorization-mode RBAC --service-account-issuer https://kubernetes.default.svc \
@@ -42,6 +42,29 @@ reference_start() {
         --secure-port 0 --kube-api-qps 500 --kube-api-burst 500 --service-account-private-key-file "$dir/accounts.key" \
         --root-ca-file "$dir/certificates/apiserver.crt"
     await 300 reference_get "$1" /api/v1/namespaces/default/serviceaccounts/default
+}
+
+# reference_start_scheduling MACHINE: runs the scheduler and the controllers of workloads, for tests/compat/lifecycle. Nothing
+# checks the health of nodes. Events are not served, because they would be most of the writes.
+reference_start_scheduling() {
+    local dir=$MACHINES_DIR/shared/reference controllers=deployment,replicaset,replicationcontroller,statefulset,daemonset
+    controllers+=,job,cronjob,disruption,horizontalpodautoscaling,resourcequota,garbagecollector,taint-eviction-controller
+    reference_start_apiserver "$1" --disable-admission-plugins ServiceAccount,TaintNodesByCondition \
+        --runtime-config /v1/events=false,events.k8s.io/v1=false --enable-priority-and-fairness=false \
+        --feature-gates SizeBasedListCostEstimate=false
+    cp -- "$reference_programs"/kube-{controller-manager,scheduler} "$dir/"
+    cat >"$dir/scheduler.yaml" <<EOF
+apiVersion: kubescheduler.config.k8s.io/v1
+kind: KubeSchedulerConfiguration
+clientConnection: {kubeconfig: $dir/kubeconfig, qps: 500, burst: 500}
+leaderElection: {leaderElect: false}
+podMaxBackoffSeconds: 1
+parallelism: 1
+profiles: [{plugins: {score: {enabled: [{name: TaintToleration, weight: 1000}, {name: NodeAffinity, weight: 100}]}}}]
+EOF
+    machine_spawn "$1" scheduler "$dir/kube-scheduler" --config "$dir/scheduler.yaml" --secure-port 0
+    machine_spawn "$1" controllers "$dir/kube-controller-manager" --kubeconfig "$dir/kubeconfig" --leader-elect=false \
+        --secure-port 0 --kube-api-qps 500 --kube-api-burst 500 --controllers "$controllers"
 }
 
 # reference_install_kubelet MACHINE: copies the programs that tests/compat/kubelet/boot-kubelet.sh needs to the machine.

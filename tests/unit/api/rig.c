@@ -871,6 +871,11 @@ void rig_fini(struct rig *rig)
     effects_fini(&rig->effects);
 }
 
+void rig_step(struct rig *rig, const struct event *event)
+{
+    step(rig, event);
+}
+
 void rig_event(struct rig *rig, const struct event *event)
 {
     step(rig, event);

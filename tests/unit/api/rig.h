@@ -140,6 +140,8 @@ void rig_taint(struct rig *rig, bool present);
 void rig_store(struct rig *rig, const char *key, const char *body);
 
 void rig_event(struct rig *rig, const struct event *event);
+/* Like `rig_event`, for a fake subsystem that the API is calling. */
+void rig_step(struct rig *rig, const struct event *event);
 
 /* Delivers a datagram from another node. */
 void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload);

@@ -31,6 +31,17 @@ void cluster_put(struct rig_connection *connection, struct bytes data)
     rig_put(connection, data.data, data.size_bytes);
 }
 
+void cluster_event(int node, const struct event *event)
+{
+    running = node;
+    rig_event(&nodes[node].rig, event);
+}
+
+int cluster_running_node(void)
+{
+    return running;
+}
+
 /* ---- Messages between cores */
 
 static struct packet {
@@ -62,9 +73,8 @@ static void deliver_packets(void)
             .node = RIG_NODE + (uint64_t)due[i].from - 1,
             .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, (uint8_t)due[i].from}, .port = 7600},
             .payload = bytes_of_buf(&due[i].payload)};
-        running = due[i].to;
-        if (reaches(due[i].from, running))
-            rig_event(&nodes[running].rig, &event);
+        if (reaches(due[i].from, due[i].to))
+            cluster_event(due[i].to, &event);
         buf_fini(&due[i].payload);
     }
     mem_free(due);
@@ -190,12 +200,13 @@ const char *cluster_request(int node, const char *method, const char *url, const
 
 /* ---- Lifecycle */
 
-static void setup(void)
+void cluster_form(int count)
 {
     memset(nodes, 0, sizeof(nodes));
     for (int n = 1; n <= NODES; n++) {
         struct rig *rig = &nodes[n].rig;
         rig_init_member(rig, (uint8_t)(n - 1));
+        nodes[n].is_suspended = n > count;
         rig->on_send = on_send;
         rig->host.peers.open = tunnel_open;
         rig->host.peers.write = tunnel_write;
@@ -203,6 +214,11 @@ static void setup(void)
         cluster_boot_ms = rig->now.boot_ms;
     }
     cluster_run(FORMATION_MS);
+}
+
+static void setup(void)
+{
+    cluster_form(NODES);
 }
 
 static void teardown(void)

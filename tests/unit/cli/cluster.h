@@ -22,6 +22,11 @@ extern boot_ms_t cluster_boot_ms;
 /* ---- cluster.c */
 /* Runs the tests, each on a new cluster in which all nodes are voters. Returns the exit code. */
 int cluster_main(const char *name, TCase *tcase);
+/* Forms a cluster of the first `count` nodes. The others join once they are not suspended. */
+void cluster_form(int count);
+void cluster_event(int node, const struct event *event);
+/* For the callbacks of a rig: returns the node that calls them. */
+int cluster_running_node(void);
 void cluster_run(uint64_t duration_ms);
 void cluster_put(struct rig_connection *connection, struct bytes data);
 /* Returns the first bytes of the response, with its head. Valid until the next call. If

@@ -1,0 +1,162 @@
+"""Explains a difference between the two sides: as a kind that the documentation lists, or as a free choice."""
+from bounds import is_crowded, is_eligible
+from runner import RUNNING, Pod, pods_of
+
+FREE_CHOICE = 'free choice'
+KINDS = {}  # The rules, by their names in docs/reference/workload-differences.md.
+MAY_LEAVE_FEWER = ('quota-at-write', 'at-most-once', FREE_CHOICE)
+REJECTIONS = {'quota-at-write', 'surge-with-host-port'}  # The objects differ from then on, so the comparison ends.
+IN_PROGRESS = ('ReplicaSetUpdated', 'NewReplicaSetCreated', 'FoundNewReplicaSet', 'DeploymentResumed')
+
+
+class Case:
+    """One field of one object that differs after a step."""
+
+    def __init__(self, step, name, field):
+        self.step, self.name, self.field, self.kind = step, name, field, step.model.kinds.get(name)
+        self.item, self.old_item = step.model.objects.get(name), step.old_model.objects.get(name)
+        self.theirs, self.ours = (pods_of(side.after, name) for side in (step.kubernetes, step.shoal))
+        self.before = [pods_of(side.before, name) for side in (step.kubernetes, step.shoal)]
+        self.pods_differ = sorted(pod[:4] for pod in self.theirs) != sorted(pod[:4] for pod in self.ours)
+
+    def values(self, field=None, default=0):
+        return [side.after.get(f'{self.name}.{field or self.field}', default) for side in (self.step.kubernetes, self.step.shoal)]
+
+    def did(self, *verbs):
+        return any(action.verb in verbs for action in self.step.actions)
+
+    def is_unfinished(self, pods, item=None):
+        item = item or self.item
+        return item and any(pod.v != item.template['v'] or pod.state != 'ready' for pod in pods)
+
+    def has_enough_ready(self):
+        theirs, ours = (sum(pod.state == 'ready' for pod in pods) for pods in (self.theirs, self.ours))
+        return ours >= min(theirs, self.values('desired', theirs)[0])
+
+    def follows_pods(self):
+        """Returns true if other pods explain the field. The bounds still compare each status with its own pods."""
+        return self.field == 'started' or (self.pods_differ and self.field != 'desired')
+
+
+def kind(rule):
+    KINDS[rule.__name__.replace('_', '-')] = rule
+
+
+@kind
+def computed_status(case):
+    model, (theirs, ours) = case.step.model, case.values(default='')
+    if case.field == 'Progressing' and case.item:
+        was_resumed = case.item.spec.get('paused') is False and all(pod.v == case.item.template['v'] for pod in case.ours)
+        return theirs.endswith(IN_PROGRESS) and (ours.endswith(IN_PROGRESS) or (was_resumed and ours == 'True NewReplicaSetAvailable'))
+    if case.kind == 'ds' and case.item and case.field not in ('pods', 'started'):
+        eligible = sum(is_eligible(model, Pod(case.name, case.item.template['v'], '', '', '', ''), node) for node in model.nodes)
+        return case.values('desiredNumberScheduled')[0] != eligible == case.values('desiredNumberScheduled')[1]
+    return case.field == 'Suspended' and (theirs, ours) == ('False JobResumed', '')
+
+
+@kind
+def rebalancing(case):
+    old_nodes, nodes = (sorted(pod.node for pod in pods) for pods in (case.before[1], case.ours))
+    return case.field == 'started' and case.kind in ('deploy', 'rs', 'rc') and not case.pods_differ and old_nodes != nodes and \
+        case.did('add', 'uncordon', 'untaint', 'label', 'delete') and case.values('low')[1] >= case.values('low')[0]
+
+
+@kind
+def rollout_recovers(case):
+    if not case.item or not case.follows_pods():
+        return False
+    if case.kind == 'sts':
+        return any(pod.v != case.item.template['v'] and pod.state != 'ready' for pod in case.theirs)
+    if case.kind in ('rs', 'rc') or case.item.spec.get('strategy') == 'OnDelete':
+        return any(pod.v != case.item.template['v'] and pod.state == 'pending' for pod in case.theirs)
+    if case.did('edit', 'undo') and not case.item.spec.get('paused') and all(pod.v == case.item.template['v'] for pod in case.ours):
+        old = [pod.state for pod in case.theirs if pod.v != case.item.template['v']]
+        return old and 'ready' not in old
+    return case.item.spec.get('strategy') == 'Recreate' and len(case.theirs) < len(case.ours) == case.values('desired')[0] and \
+        all(pod.v == case.item.template['v'] for pod in case.ours)
+
+
+@kind
+def working_template(case):
+    if case.kind not in ('deploy', 'sts', 'ds') or not (case.item and case.old_item and case.follows_pods()):
+        return False
+    if not (case.is_unfinished(case.before[0], case.old_item) and case.is_unfinished(case.theirs) and case.is_unfinished(case.ours)):
+        return False
+    current = case.item.template['v']
+    theirs, ours = (sum(pod.v == current for pod in pods) for pods in (case.theirs, case.ours))
+    is_held = case.item.spec.get('paused') or case.item.spec.get('partition')
+    if case.item.spec.get('strategy') == 'Recreate' and not is_held:
+        return False
+    return any(pod.v != current for pod in case.ours) and (ours <= theirs if is_held else ours >= min(theirs, 1))
+
+
+@kind
+def pod_moves(case):
+    return case.kind == 'pod' and case.item and not case.theirs and case.did('lose', 'taint')
+
+
+@kind
+def job_disruptions(case):
+    if case.kind != 'job' or not case.item or case.values('failed')[1] >= case.values('failed')[0]:
+        return False
+    if all(case.values('Failed')):
+        return case.field == 'failed'
+    return case.item.spec.get('backoff') != 0 and (case.field == 'failed' or case.values('Failed')[0]) and \
+        case.did('lose', 'taint', 'drain', 'evict', 'kill')
+
+
+@kind
+def at_most_once(case):
+    return case.kind == 'job' and case.item and case.item.spec.get('backoff') == 0 and \
+        (case.did('lose') or (case.did('set') and len(case.before[1]) > case.item.spec.get('replicas', 1)))
+
+
+@kind
+def quota_at_write(case):
+    return 'quota' in case.step.model.kinds.values() and case.step.shoal.after.get('step.refused') == '403'
+
+
+@kind
+def surge_with_host_port(case):
+    return case.step.shoal.after.get('step.refused') == '422' and \
+        any(item.kind == 'ds' and item.spec.get('surge') and 'port' in item.template for item in case.step.model.objects.values())
+
+
+def is_free_choice(case):
+    """Returns true if the outcome depends on where pods were, and the two sides had placed them differently."""
+    def placed(side, app, nodes):
+        return [pod[:5] for pod in pods_of(side.before, app, RUNNING) if nodes is None or pod.node in nodes]
+
+    def differs(app=None, nodes=None):
+        return placed(step.kubernetes, app, nodes) != placed(step.shoal, app, nodes)
+    step = case.step
+    emptied = [action.name for action in step.actions if action.verb in ('lose', 'drain') or action.argument == 'NoExecute']
+    if case.name == 'step':
+        return case.field == 'refused' and differs(None, emptied)
+    if not case.follows_pods() and case.field != 'failed':
+        return False
+    return differs(case.name, emptied) or (step.is_generated and (case.kind == 'ds' or is_crowded(step.model)) and differs())
+
+
+def inherited(case, causes):
+    """Returns the reason for an earlier difference, or for that of another object, from which this one follows."""
+    step, cause = case.step, case.step.causes.get(case.name)
+    if case.kind == 'pdb':
+        return causes.get('w')
+    if case.name == 'step':
+        return case.field == 'refused' and case.did('evict', 'drain') and step.causes.get('w')
+    if case.kind == 'job':
+        return (case.field == 'failed' or cause != 'job-disruptions' or case.values('Failed')[0]) and cause
+    if case.field in ('started', 'Progressing'):
+        return cause
+    # Where Kubernetes has finished a rollout, so must Shoal.
+    must_agree = case.kind in ('deploy', 'sts', 'ds') and case.item and not case.is_unfinished(case.theirs) and \
+        case.item.spec.get('strategy') != 'OnDelete' and not case.item.spec.get('partition') and not case.item.spec.get('paused')
+    return case.follows_pods() and not must_agree and cause
+
+
+def explain(step, name, field, causes):
+    """Returns the reason, or None. `causes` says why the pods of other objects differ after this step."""
+    case = Case(step, name, field)
+    reasons = [inherited(case, causes), *(title for title, rule in KINDS.items() if rule(case)), is_free_choice(case) and FREE_CHOICE]
+    return next((reason for reason in reasons if reason and (reason in MAY_LEAVE_FEWER or case.has_enough_ready())), None)
