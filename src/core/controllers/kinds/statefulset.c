@@ -72,6 +72,7 @@ struct rollout {
      * others. */
     uint32_t stopping;
     uint32_t renewed;
+    uint32_t outdated; /* All replicas seen so far that have yet to be updated. */
 };
 
 static struct rollout rollout_of(const struct workload_view *workload)
@@ -89,6 +90,16 @@ static struct rollout rollout_of(const struct workload_view *workload)
     return rollout;
 }
 
+/* Returns true if a replica that does not serve competes for the current template. In an ordered
+ * set, a broken pod would block all later replicas, so it goes first only as a repair. */
+static bool may_renew(const struct workload_view *workload, const struct slot_assignments *slot,
+                      const struct rollout *rollout, bool waits)
+{
+    if (!workload->spec->in_order || slot->next_template == workload->spec->template_hash)
+        return true;
+    return !waits && (slot->base_fails || rollout->outdated < rollout->unavailable_max);
+}
+
 /* Decides what a replica without a pod of the current template runs. */
 static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
                     struct slot_action *action)
@@ -104,9 +115,9 @@ static void advance(const struct workload_view *workload, uint32_t ordinal, stru
     bool has_turn = base == 0 || base == current;
     if (!has_turn && slot->serves)
         has_turn = rollout->missing + rollout->stopping++ < rollout->unavailable_max;
-    /* A replica must not take the turn from the one that it waits for, but may keep its own. */
-    else if (!has_turn && (!action->waits || slot->next_template == current))
+    else if (!has_turn && may_renew(workload, slot, rollout, action->waits))
         has_turn = rollout->starting + rollout->renewed++ < rollout->unavailable_max;
+    rollout->outdated += base != current && base != 0;
     action->target = has_turn ? current : 0;
     action->base = has_turn ? 0 : base;
     action->restores = true;

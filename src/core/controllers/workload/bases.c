@@ -10,6 +10,8 @@
 
 /* An updated slot returns to the old template if it has been vacant for this long. */
 #define FALL_BACK_MS 10000
+/* A pod that has not served at this age is taken to be failing. */
+#define FAILING_AGE_MS 30000
 
 /* ---- What a slot's own pods show */
 
@@ -200,6 +202,21 @@ static void inherit_bases(const struct reconcile_context *ctx, struct control_wo
     }
 }
 
+static bool is_failing(const struct reconcile_context *ctx, struct control_workload *workload,
+                       uint32_t ordinal, const struct slot_assignments *slot)
+{
+    const struct slot_history base = slot_history(workload, ordinal);
+    const struct instant now = ctx->view->now;
+    if (slot->serves || base.template_hash == workload->template_hash)
+        return false;
+    if (!base.has_served || slot_count_pods(slot, base.template_hash) == 0)
+        return !base.has_served || is_overdue(ctx, workload, ordinal, base.template_hash);
+    const wall_ms_t due_wall_ms = slot->kept->created_wall_ms + FAILING_AGE_MS;
+    return slot->started &&
+           (due_wall_ms <= now.wall_ms ||
+            workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms)));
+}
+
 /* ---- Entry points */
 
 void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -224,6 +241,7 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
                   : &missing_hash) = hash;
         slots[i].base_template = runs || hash == stored_hash ? hash : 0;
         slots[i].next_template = base.next_hash;
+        slots[i].base_fails = workload->spec->in_order && is_failing(ctx, workload, i, &slots[i]);
     }
 }
 
