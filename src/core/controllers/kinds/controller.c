@@ -16,24 +16,6 @@ const struct controller *controller_of(const char *key)
     return &controller_deployment;
 }
 
-uint32_t slot_count_pods(const struct slot_assignments *slot, uint64_t template_hash)
-{
-    uint32_t count = 0;
-    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next)
-        count +=
-            pod->template_hash == template_hash && pod->state != WIRE_ASSIGNMENT_STATE_STOPPING;
-    return count;
-}
-
-bool slot_lacks_pod(const struct slot_assignments *slot, uint64_t template_hash)
-{
-    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next)
-        if (pod->template_hash == template_hash && pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-            !pod->moves)
-            return false;
-    return template_hash != 0;
-}
-
 static struct slot_action default_action(const struct slot_assignments *slot, uint64_t current)
 {
     if (slot->kept == NULL || slot->kept->template_hash == current)

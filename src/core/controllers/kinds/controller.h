@@ -135,7 +135,7 @@ struct workload_view {
     wall_ms_t created_wall_ms, written_wall_ms;
     uint32_t slots_count;
     struct slot_assignments *slots;
-    struct slot_pod *slot_pods; /* The storage of their lists. */
+    struct listed_pod *slot_pods; /* The storage of their lists. */
     /* For per-node workloads only. `nodes` has each slot's node in ascending order; it is NULL for
      * other workloads. `misplaced_count` counts pods on nodes that should have none. */
     uint64_t *nodes;

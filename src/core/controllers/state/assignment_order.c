@@ -38,6 +38,24 @@ struct pod_info *slot_pods(const struct store *store, struct wire_slot slot)
     return (void *)buf_take(&pods, NULL);
 }
 
+uint32_t slot_count_pods(const struct slot_assignments *slot, uint64_t template_hash)
+{
+    uint32_t count = 0;
+    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next)
+        count +=
+            pod->template_hash == template_hash && pod->state != WIRE_ASSIGNMENT_STATE_STOPPING;
+    return count;
+}
+
+bool slot_lacks_pod(const struct slot_assignments *slot, uint64_t template_hash)
+{
+    for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next)
+        if (pod->template_hash == template_hash && pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+            !pod->moves)
+            return false;
+    return template_hash != 0;
+}
+
 bool pod_info_is_finished(const struct pod_info *pod_info)
 {
     return pod_info->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||

@@ -254,6 +254,9 @@ static bool is_updated(const struct control_workload *workload, const struct sto
                   model_revision_hash(kind, workload->template_hash, hash)) == 0;
 }
 
+/* Stands for the template of an adopted Pod that differs from the workload's. */
+#define OUTDATED_TEMPLATE 1
+
 struct slot_pod {
     store_assignment_brief_visit visit;
     void *context;
@@ -296,8 +299,8 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
             continue;
         const struct store_object *object = store_object_by_uid(store, other->uid);
         pod.is_deleted = object == NULL || model_deletion_of(object->body).marked;
-        if (object != NULL && is_updated(workload, object))
-            pod.template_hash = workload->template_hash;
+        pod.template_hash = object != NULL && is_updated(workload, object) ? workload->template_hash
+                                                                           : OUTDATED_TEMPLATE;
         if (visit != NULL)
             store_each_assignment_brief_of(store, other->uid, visit_slot_pod, &pod);
         count++;

@@ -6,7 +6,7 @@
 #include "control_internal.h"
 #include "state/progress_records.h"
 
-struct slot_pod {
+struct listed_pod {
     uint32_t slot;
     struct pod_info info;
 };
@@ -153,7 +153,7 @@ static bool collect(void *context, const struct store_assignment_brief *assignme
     if (slot != NO_SLOT && (assignment->object_generation == ADOPTED_GENERATION ||
                             !slot_is_released(collection->workload, assignment->state))) {
         MEM_GROW(view->slot_pods, collection->count, collection->capacity);
-        view->slot_pods[collection->count++] = (struct slot_pod){slot, pod_info};
+        view->slot_pods[collection->count++] = (struct listed_pod){slot, pod_info};
     }
     return true;
 }
