@@ -23,11 +23,11 @@ bool rollout_complete(const struct workload_view *workload)
 
 /* Returns what the slot would run if there were no limits. Only an outdated slot has a base. */
 static struct slot_action unlimited_action(const struct workload_view *workload,
-                                           const struct slot_assignments *slot)
+                                           const struct slot_assignments *slot, bool is_held)
 {
     const uint64_t base = slot->base_template;
     uint64_t target = workload->spec->template_hash;
-    if (workload->spec->paused && base != 0)
+    if (is_held && base != 0)
         target = slot->next_template != 0 ? slot->next_template : base;
     return (struct slot_action){
         .base = base != target ? base : 0, .target = target, .restores = true};
@@ -108,11 +108,14 @@ static bool waits_for_old(const struct workload_view *workload)
 boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions)
 {
     const bool waits = waits_for_old(workload);
+    bool is_held = false; /* A pause holds nothing once the current template serves everywhere. */
     uint32_t surge, unavailable;
+    for (uint32_t i = 0; i < workload->slots_count && workload->spec->paused; i++)
+        is_held |= !workload->slots[i].done && !workload->slots[i].given_up;
     model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
                            &unavailable);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        actions[i] = unlimited_action(workload, &workload->slots[i]);
+        actions[i] = unlimited_action(workload, &workload->slots[i], is_held);
         actions[i].waits = waits;
     }
     drop_bases(workload, unavailable, actions);

@@ -432,13 +432,13 @@ static void reconcile_job(const struct reconcile_context *ctx, struct control_wo
 }
 
 /* As in Kubernetes, the pods of a suspended Job do not fail, and run again when it resumes. The
- * same holds for the indexes that a resize removes. */
+ * same holds for the slots that a resize removes. */
 static void note_suspension(struct control_workload *workload)
 {
     const struct model_job *job = &workload->spec->run;
     WORKLOAD_PODS_FOREACH (pod, workload) {
-        const bool is_suspended =
-            job->suspended || (job->indexed && pod->ordinal >= job->completions);
+        const bool is_suspended = job->suspended || (!workload->controller->standalone &&
+                                                     pod->ordinal >= workload->spec->replicas);
         if (pod_is_stopping(pod))
             pod->once.is_suspended |= is_suspended && !pod->disrupted && !pod_is_finished(pod);
         else

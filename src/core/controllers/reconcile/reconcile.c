@@ -119,12 +119,15 @@ bool workload_awaits_predecessor(const struct reconcile_context *ctx,
 }
 
 /* Decides what happens to a DaemonSet's pod on this node, which is no longer eligible. A label
- * mismatch or a NoExecute taint stops the pod; other taints do not. */
+ * mismatch or a NoExecute taint stops the pod; other taints do so only in a rolling update, as in
+ * Kubernetes. */
 static void withdraw_daemon(const struct reconcile_context *ctx, const struct model_workload *spec,
                             struct slot_action *action)
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     action->waits = true;
+    if (!spec->strategy.on_delete)
+        action->base = 0;
     if (self == NULL)
         return;
     const enum place_verdict verdict = place_eligible(spec, self->record);

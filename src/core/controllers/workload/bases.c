@@ -259,7 +259,8 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
         has_old_base |= base.template_hash != 0 && base.template_hash != current;
         wants_old |= actions[i].base != 0 || actions[i].target != current;
         base.next_hash = actions[i].target != base.template_hash ? actions[i].target : 0;
-        if (base.template_hash != 0 && !view->spec->paused)
+        if (base.template_hash != 0 &&
+            (!view->spec->paused || actions[i].target == base.template_hash))
             slot_set_history(workload, i, base);
     }
     workload->is_rolling |= has_old_base;
