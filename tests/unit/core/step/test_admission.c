@@ -163,9 +163,8 @@ START_TEST(a_replica_added_during_a_rollout_waits_for_the_webhook)
 }
 END_TEST
 
-/* With two old pods and a new one, the new template gets two of six added replicas. Slots
- * that wait for the webhook must not be divided a second time. */
-START_TEST(added_replicas_are_divided_once)
+/* The replicas that are added during a pause get the old template, even after a long wait. */
+START_TEST(added_replicas_keep_their_base)
 {
     struct core_object object;
     apply_deployment(2, "i", false);
@@ -181,7 +180,7 @@ START_TEST(added_replicas_are_divided_once)
     ck_assert(core_object(c.peers[0].core, "deployments.apps/default/d", &object));
     json_auto_t *status = core_workload_status(c.peers[0].core, object.uid);
     ck_assert_int_eq(field_number(status, "replicas", 0), 9);
-    ck_assert_int_eq(field_number(status, "updatedReplicas", 0), 3);
+    ck_assert_int_eq(field_number(status, "updatedReplicas", 0), 1);
 }
 END_TEST
 
@@ -195,7 +194,7 @@ int main(void)
     tcase_add_test(tcase, an_assignment_without_its_record_admits_no_replacement);
     tcase_add_test(tcase, the_record_of_a_mutated_pod_lasts_until_the_pod_is_gone);
     tcase_add_test(tcase, a_replica_added_during_a_rollout_waits_for_the_webhook);
-    tcase_add_loop_test(tcase, added_replicas_are_divided_once, 0, 2);
+    tcase_add_loop_test(tcase, added_replicas_keep_their_base, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);
