@@ -45,6 +45,9 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
             actions[i].target = workload->spec->template_hash;
         missing += slot->serves; /* Later slots count this pod as already stopped. */
     }
+    /* An old pod on a node that would get no new one goes last. */
+    if (place == 0)
+        actions[workload->slots_count].base = 0;
     return BOOT_MS_NEVER;
 }
 

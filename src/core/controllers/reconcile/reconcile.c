@@ -126,8 +126,6 @@ static void withdraw_daemon(const struct reconcile_context *ctx, const struct mo
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     action->waits = true;
-    if (!spec->strategy.on_delete)
-        action->base = 0;
     if (self == NULL)
         return;
     const enum place_verdict verdict = place_eligible(spec, self->record);
