@@ -81,6 +81,8 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
 void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
 {
     pod->disrupted = !pod_is_finished(pod);
+    /* Peers that see the pod terminate may wait for this node to offer its replacement. */
+    workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms);
     pod_stop(ctx, pod, reason);
 }
 
