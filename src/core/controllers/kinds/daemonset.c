@@ -27,22 +27,27 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         model_int_or_percent_resolve(workload->spec->strategy.surge, workload->slots_count, true);
     const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
     /* `place` is the position among the nodes that are not updated yet. */
-    uint64_t missing = 0, place = 0;
+    uint64_t missing = 0, place = 0, doubled_before = 0, doubled_after = 0;
     if (workload->spec->strategy.on_delete)
         return BOOT_MS_NEVER;
-    for (uint32_t i = 0; i < workload->slots_count; i++)
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
         missing += !workload->slots[i].serves;
+        doubled_after += workload->slots[i].running > 1;
+    }
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
-        uint64_t before = place;
+        struct slot_action *action = &actions[i];
+        doubled_after -= slot->running > 1;
+        const uint64_t used = place + doubled_after;
         place += !slot->done || slot->running > 1;
-        if (slot->current)
+        if (action->base == 0)
             continue;
         if (!slot->serves || missing < unavailable)
-            actions[i].base = 0;
-        actions[i].surges = actions[i].base != 0 && slot->running == 1 && before < surge;
-        if (actions[i].base == 0 || actions[i].surges)
-            actions[i].target = workload->spec->template_hash;
+            action->base = 0;
+        else
+            action->surges =
+                slot->current ? doubled_before++ < surge : slot->running == 1 && used < surge;
+        action->target = action->base == 0 || action->surges ? workload->spec->template_hash : 0;
         missing += slot->serves; /* Later slots count this pod as already stopped. */
     }
     /* An old pod on a node that would get no new one goes last. */

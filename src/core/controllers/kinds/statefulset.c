@@ -95,9 +95,10 @@ static struct rollout rollout_of(const struct workload_view *workload)
 static bool may_renew(const struct workload_view *workload, const struct slot_assignments *slot,
                       const struct rollout *rollout, bool waits)
 {
-    if (!workload->spec->in_order || slot->next_template == workload->spec->template_hash)
-        return true;
-    return !waits && (slot->base_fails || rollout->outdated < rollout->unavailable_max);
+    if (waits)
+        return slot->next_template == workload->spec->template_hash;
+    return !workload->spec->in_order || slot->base_fails ||
+           rollout->outdated < rollout->unavailable_max;
 }
 
 /* Decides what a replica without a pod of the current template runs. */

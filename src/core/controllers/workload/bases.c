@@ -209,6 +209,9 @@ static bool is_failing(const struct reconcile_context *ctx, struct control_workl
     const struct instant now = ctx->view->now;
     if (slot->serves || base.template_hash == workload->template_hash)
         return false;
+    if ((base.keeps_next && base.next_hash == workload->template_hash) ||
+        (slot->current && slot->started))
+        return true;
     if (!base.has_served || slot_count_pods(slot, base.template_hash) == 0)
         return !base.has_served || is_overdue(ctx, workload, ordinal, base.template_hash);
     const wall_ms_t due_wall_ms = slot->kept->created_wall_ms + FAILING_AGE_MS;
@@ -259,6 +262,7 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
         has_old_base |= base.template_hash != 0 && base.template_hash != current;
         wants_old |= actions[i].base != 0 || actions[i].target != current;
         base.next_hash = actions[i].target != base.template_hash ? actions[i].target : 0;
+        base.keeps_next = view->slots[i].base_fails;
         if (base.template_hash != 0 &&
             (!view->spec->paused || actions[i].target == base.template_hash))
             slot_set_history(workload, i, base);
