@@ -28,8 +28,11 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
     /* `place` is the position among the nodes that are not updated yet. */
     uint64_t missing = 0, place = 0, doubled_before = 0, doubled_after = 0;
-    if (workload->spec->strategy.on_delete)
+    if (workload->spec->strategy.on_delete) { /* An earlier strategy may have left a surge. */
+        for (uint32_t i = 0; i < workload->slots_count; i++)
+            actions[i].target = actions[i].base != 0 ? 0 : actions[i].target;
         return BOOT_MS_NEVER;
+    }
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         missing += !workload->slots[i].serves;
         doubled_after += workload->slots[i].running > 1;

@@ -147,6 +147,13 @@ static struct slot_history best_old_base(const struct control_workload *workload
             (base.has_served == best.has_served && base.generation < best.generation))
             best = base;
     }
+    /* This node may have missed the pods that served. */
+    const uint64_t stable_hash = workload->stable.template_hash;
+    if (best.template_hash != 0 && !best.has_served && stable_hash != 0 &&
+        stable_hash != workload->template_hash) {
+        best = workload->stable;
+        best.has_served = true;
+    }
     return best;
 }
 
@@ -170,10 +177,10 @@ static struct slot_history wanted_base(const struct reconcile_context *ctx,
         return workload->stable; /* Kubernetes' currentRevision. */
     if (own.template_hash == 0)
         return old.template_hash == 0 && spec->paused ? workload->stable : old;
-    if (!old.has_served || spec->paused || own.template_hash == old.template_hash)
+    if (!old.has_served || own.template_hash == old.template_hash)
         return own;
     /* An updated pod of a StatefulSet may have converted its data. */
-    return !own.has_served || (!workload->controller->has_stable_names &&
+    return !own.has_served || (!workload->controller->has_stable_names && !spec->paused &&
                                is_overdue(ctx, workload, ordinal, own.template_hash))
                ? old
                : own;
@@ -196,7 +203,8 @@ static void inherit_bases(const struct reconcile_context *ctx, struct control_wo
             is_allowed = may_multiply(ctx, workload, base.template_hash);
         checked_hash = base.template_hash;
         base.has_record = true; /* Or the pod would count as admitted while a webhook is down. */
-        base.next_hash = 0;
+        base.next_hash = workload->spec->paused ? slot_history(workload, i).template_hash : 0;
+        base.keeps_next = false;
         if (is_allowed)
             slot_set_history(workload, i, base);
     }
