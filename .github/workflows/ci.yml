@@ -37,7 +37,7 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        run: echo "names=$(scripts/test release --list | jq -cRn '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: echo "names=$(tests/release/run --list | jq -cRn '[inputs]')" >>"$GITHUB_OUTPUT"
 
   release:
     needs: parts
