@@ -7,7 +7,7 @@ spread_web() { sed "s|name: web\$|name: web-$1|; s|replicas: 10|replicas: 4|; ${
 # Succeeds if exactly four pods exist and all of them run IMAGE.
 all_run() { [[ $(pods m1 "[.items[] | select(ready and image == \"$1\")] | length") == 4 && $(pods_count m1) == 4 ]]; }
 
-# Each step needs the port that the previous step released. A pod with a bad image holds the only free port.
+# Each step needs the port that the previous step released. Pods with a bad image hold the free ports.
 case_a_rollout_with_host_ports_finishes_and_is_repaired() {
     local on_host='s|^    spec:$|    spec:\n      hostNetwork: true|'
     given_cluster
@@ -17,7 +17,7 @@ case_a_rollout_with_host_ports_finishes_and_is_repaired() {
     expect_soon 30 "all are new" all_run shoal.example/web:2
     for image in none:1 none:2; do
         spread_web 1 "$on_host; s|web:1|$image|" | machine_exec m3 shoal apply -f -
-        expect_soon 10 "one waits for $image" eval "[[ \$(pods m1 '[.items[] | select(image == \"shoal.example/$image\")] | length') == 1 ]]"
+        expect_soon 10 "maxSurge + maxUnavailable pods wait for $image" eval "[[ \$(pods m1 '[.items[] | select(image == \"shoal.example/$image\")] | length') == 2 ]]"
     done
     spread_web 1 "$on_host" | machine_exec m4 shoal apply -f -
     expect_soon 30 "repaired" all_run shoal.example/web:1

@@ -64,10 +64,9 @@ static bool sample_workload(void *context, const struct core_object *object)
 {
     struct sim_node *node = context;
     struct sim_finished *finished = find_finished(node, object->uid);
-    struct rollout_sample sample = {.only_node = model_key_kind(object->key) ==
-                                                         model_kind_info(MODEL_KIND_DAEMONSET)
-                                                     ? node->node_id
-                                                     : 0,
+    const struct model_kind_info *kind = model_key_kind(object->key);
+    struct rollout_sample sample = {.only_node =
+                                        kind != NULL && kind->runs_per_node ? node->node_id : 0,
                                     .generation = UINT64_MAX};
     if (finished == NULL) {
         finished = MEM_NEW(struct sim_finished);

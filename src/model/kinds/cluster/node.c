@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "kinds/common.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/display.h"
@@ -121,7 +122,7 @@ static int check_string_map(const char *field, json_t *map, enum model_format ke
     JSON_OBJECT_FOREACH (name, value, map) {
         if (check_text(field, key_format, name, error) < 0)
             return -1;
-        if (!json_is_string(value) || strlen(json_string_value(value)) != json_string_length(value))
+        if (!json_is_string(value) || strlen(json_text(value)) != json_string_length(value))
             return error_set(error, ERROR_INVALID, "%s: the value of %s must be a string", field,
                              name);
     }

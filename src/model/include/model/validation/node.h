@@ -8,10 +8,10 @@
 #include "base/error.h"
 
 /* These match the member record in proto/gossip.toml. */
-#define MODEL_NODE_LABELS_MAX    512
-#define MODEL_NODE_TAINTS_MAX    32
-#define MODEL_NODE_MAP_BYTES_MAX 32768 /* Of the labels, and of the annotations, as compact JSON.  \
-                                        */
+#define MODEL_NODE_LABELS_MAX 512
+#define MODEL_NODE_TAINTS_MAX 32
+/* The size of the labels, and of the annotations, as compact JSON. */
+#define MODEL_NODE_MAP_BYTES_MAX 32768
 
 /* Parses the annotations in a member record. Returns NULL if there are none, or they are invalid.
  */
