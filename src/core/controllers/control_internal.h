@@ -207,6 +207,7 @@ struct control_workload {
     uint32_t slots_allocated_count; /* Allocated slots; never shrinks. */
     struct vacancy *vacancies;      /* As of the last reconciliation, by ordinal. */
     uint32_t vacancies_count;
+    bool was_edited;            /* This agent has seen it with another template. */
     bool is_rolling;            /* A slot has had an old base since `stable` was set. */
     bool was_empty;             /* It had no replicas at the last reconciliation. */
     struct slot_history stable; /* The last template whose rollout finished; zeroed if unknown. */
@@ -228,6 +229,7 @@ struct control_workload {
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
     char *cron_lease;
     bool is_gang;
+    bool has_own_data; /* Each slot has volumes, which a new template may convert when it starts. */
     bool runs_parallel;       /* The Job's pods share `cron_lease`. */
     bool is_mirror;           /* The object is a Pod that mirrors a pod of another workload. */
     enum model_pod_hold hold; /* What a Pod waits for before it may be scheduled. */

@@ -61,6 +61,7 @@ struct slot_assignments {
     const struct pod_info *kept;
     /* As in `struct slot_history`, or 0. Only a reconciliation sets them (workload/bases.c). */
     uint64_t base_template, next_template;
+    bool base_has_served;
     bool base_fails;  /* Waiting for a pod of the base is unlikely to help. */
     uint32_t count;   /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
     uint32_t running; /* Assignments that are not terminating. */

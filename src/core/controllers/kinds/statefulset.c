@@ -85,7 +85,9 @@ static struct rollout rollout_of(const struct workload_view *workload)
         if (!wants(workload->spec, i))
             continue;
         rollout.missing += !slot->serves;
-        rollout.starting += slot->current && slot->base_template != workload->spec->template_hash;
+        rollout.starting += slot->base_template == workload->spec->template_hash
+                                ? !slot->base_has_served
+                                : slot->current;
     }
     return rollout;
 }

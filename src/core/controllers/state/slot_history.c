@@ -90,9 +90,10 @@ void history_note(struct control_workload *workload, const struct wire_assignmen
         return;
     workload_allocate_slots(workload, ordinal + 1);
     const struct slot_history base = slot_history(workload, ordinal);
-    if (base.template_hash == 0 ||
-        (assignment->ready &&
-         (!base.has_served || assignment->object_generation > base.generation)))
+    const bool is_newer = assignment->object_generation > base.generation;
+    const bool is_better =
+        workload->has_own_data ? is_newer : assignment->ready && (is_newer || !base.has_served);
+    if (base.template_hash == 0 || is_better)
         slot_set_history(workload, ordinal,
                          (struct slot_history){.generation = assignment->object_generation,
                                                .template_hash = assignment->template_hash,
@@ -104,6 +105,8 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
                      const struct wire_assignment *assignment)
 {
     uint32_t ordinal = assignment->slot.ordinal;
+    if (workload->has_own_data) /* The pod may have ended before a reconciliation saw it. */
+        history_note(workload, assignment);
     if (workload->deleted || ordinal >= workload->slots_allocated_count ||
         slot_history(workload, ordinal).template_hash == 0)
         return;

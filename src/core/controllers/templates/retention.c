@@ -343,7 +343,8 @@ static void save_stable(const struct reconcile_context *ctx, struct control_work
 {
     const struct saved_key key = saved_stable_key(workload);
     const uint64_t generation = saved_read(store_object(ctx->view->store, key.text)).generation;
-    const bool was_edited = generation != 0 || workload->old_templates != NULL;
+    const bool was_edited =
+        generation != 0 || workload->was_edited || workload->old_templates != NULL;
     if (was_edited && workload->stable.generation > generation)
         save_in_turn(ctx, workload, key.text,
                      (struct saved_template){.template_hash = workload->stable.template_hash,

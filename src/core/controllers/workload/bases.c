@@ -69,7 +69,8 @@ static struct slot_history observe_slot(const struct control *control,
         if (pod->state == WIRE_ASSIGNMENT_STATE_STOPPING || is_superseded(workload, own))
             continue;
         if (base.template_hash == 0 || base.template_hash == own.template_hash ||
-            (!base.has_served && own.generation < base.generation))
+            (workload->has_own_data ? own.generation > base.generation
+                                    : !base.has_served && own.generation < base.generation))
             base = own;
         else if (own.generation > base.generation && !own.has_served)
             base.next_hash = own.template_hash;
@@ -175,6 +176,8 @@ static struct slot_history wanted_base(const struct reconcile_context *ctx,
     if (ordinal - spec->first_ordinal < spec->strategy.partition &&
         workload->stable.template_hash != 0)
         return workload->stable; /* Kubernetes' currentRevision. */
+    if (workload->has_own_data && ordinal - spec->first_ordinal >= spec->strategy.partition)
+        return own;
     if (own.template_hash == 0)
         return old.template_hash == 0 && spec->paused ? workload->stable : old;
     if (!old.has_served || own.template_hash == old.template_hash)
@@ -252,6 +255,7 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
                   : &missing_hash) = hash;
         slots[i].base_template = runs || hash == stored_hash ? hash : 0;
         slots[i].next_template = base.next_hash;
+        slots[i].base_has_served = base.has_served;
         slots[i].base_fails = workload->spec->in_order && is_failing(ctx, workload, i, &slots[i]);
     }
 }
@@ -276,6 +280,8 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
             slot_set_history(workload, i, base);
     }
     workload->is_rolling |= has_old_base;
+    workload->was_edited |= has_old_base || (workload->stable.template_hash != 0 &&
+                                             workload->stable.template_hash != current);
     if (!ctx->view->may_heal)
         return;
     /* A node that knows of no old pod may just have missed it, so that alone ends no rollout. */

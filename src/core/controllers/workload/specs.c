@@ -206,6 +206,8 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     workload->warm_node = model_decided_node(workload_decision(ctx->view->store, workload->key));
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, body);
+    workload->has_own_data =
+        workload->controller->has_stable_names && workload->spec->claims_count > 0;
     workload->is_gang = workload->spec->run.gang;
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
                              !workload->is_gang && workload->controller->runs_once(workload->spec);

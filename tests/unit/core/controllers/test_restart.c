@@ -113,10 +113,13 @@ START_TEST(a_removed_slot_does_not_bring_its_template_back)
     spec.replicas = 0;
     world_apply(&world, 0, &spec);
     world_run(&world, 500);
+    spec.image = _i < 2 ? 1 : 2; /* The edit may also come before the scale-up. */
+    world_apply(&world, 0, &spec);
+    world_run(&world, 500);
     world.broken[2] = true;
     world_apply(&world, 0, &(struct world_spec){.replicas = 4, .image = 2, .strategy = SURGE_1});
     world_run(&world, 3000);
-    world_restart(&world, 0, _i == 1, NULL);
+    world_restart(&world, 0, _i % 2 == 1, NULL);
     world_run(&world, 15000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 4);
@@ -334,7 +337,7 @@ int main(void)
     tcase_add_test(tcase, own_slots_are_resumed_after_a_power_cut);
     tcase_add_test(tcase, adoption_reserves_for_the_running_version);
     tcase_add_test(tcase, slot_history_survives_a_restart);
-    tcase_add_loop_test(tcase, a_removed_slot_does_not_bring_its_template_back, 0, 2);
+    tcase_add_loop_test(tcase, a_removed_slot_does_not_bring_its_template_back, 0, 4);
     tcase_add_test(tcase, a_release_during_recovery_keeps_the_stored_history);
     tcase_add_test(tcase, a_resumed_assignment_starts_its_own_version);
     tcase_add_test(tcase, of_two_resumed_assignments_the_current_one_stays);

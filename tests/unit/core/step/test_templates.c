@@ -260,6 +260,36 @@ START_TEST(an_edit_that_is_not_reconciled_yet_changes_no_pod)
 }
 END_TEST
 
+static bool note_slot_template(void *context, const struct wire_assignment *assignment)
+{
+    ((uint64_t *)context)[assignment->slot.ordinal] = assignment->template_hash;
+    return true;
+}
+
+#define DATABASE(replicas)                                                                         \
+    "replicas: " replicas                                                                          \
+    ", serviceName: w, podManagementPolicy: Parallel, updateStrategy: {rollingUpdate: "            \
+    "{partition: 1}}, volumeClaimTemplates: [{metadata: {name: d}, spec: {accessModes: "           \
+    "[ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}]"
+
+START_TEST(an_old_template_does_not_return_to_updated_volumes)
+{
+    static struct kind database = {"StatefulSet", "statefulsets.apps/default/w", DATABASE("3")};
+    uint64_t templates[3] = {0};
+    kind = &database;
+    const uint64_t old = roll_out(0, 1), new = roll_out(0, 2);
+    database.spec = DATABASE("1");
+    (void)roll_out(0, 2);
+    c.pods_stay_unready = true;
+    database.spec = DATABASE("3");
+    (void)roll_out(0, 2);
+    core_each_assignment(c.peers[0].core, note_slot_template, templates);
+    ck_assert_uint_eq(templates[0], old);
+    ck_assert_uint_eq(templates[1], new);
+    ck_assert_uint_eq(templates[2], new);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/templates");
@@ -272,6 +302,7 @@ int main(void)
     tcase_add_loop_test(tcase, terminating_pods_of_a_deleted_workload_keep_their_templates, 0, 2);
     tcase_add_test(tcase, a_new_node_learns_the_last_finished_template);
     tcase_add_test(tcase, an_edit_that_is_not_reconciled_yet_changes_no_pod);
+    tcase_add_test(tcase, an_old_template_does_not_return_to_updated_volumes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
