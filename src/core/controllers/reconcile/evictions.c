@@ -15,11 +15,11 @@
 /* As in Kubernetes, the time starts when the pod first meets a taint, and starts again after a
  * restart of the agent. */
 static bool has_been_tainted_for(const struct reconcile_context *ctx, struct control_pod *pod,
-                                 uint64_t limit_ms)
+                                 boot_ms_t *since_boot_ms, uint64_t limit_ms)
 {
-    if (pod->tainted_boot_ms == 0)
-        pod->tainted_boot_ms = ctx->view->now.boot_ms;
-    return workload_has_reached(ctx, pod->workload, pod->tainted_boot_ms + limit_ms);
+    if (*since_boot_ms == 0)
+        *since_boot_ms = ctx->view->now.boot_ms;
+    return workload_has_reached(ctx, pod->workload, *since_boot_ms + limit_ms);
 }
 
 static void check_toleration(const struct reconcile_context *ctx, struct control_pod *pod,
@@ -31,9 +31,10 @@ static void check_toleration(const struct reconcile_context *ctx, struct control
                 version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version)
             ? place_toleration_seconds(version.spec, self)
             : MODEL_TOLERATE_FOREVER;
+    pod->repelled_boot_ms = 0;
     if (seconds > TOLERATION_S_MAX)
         pod->tainted_boot_ms = 0;
-    else if (has_been_tainted_for(ctx, pod, (uint64_t)seconds * 1000))
+    else if (has_been_tainted_for(ctx, pod, &pod->tainted_boot_ms, (uint64_t)seconds * 1000))
         pod_expel(ctx, pod, CAUSE_TAINT, "the pod no longer tolerates a taint of its node");
 }
 
@@ -76,7 +77,9 @@ static void depart(const struct reconcile_context *ctx, struct control_pod *pod,
     const bool is_ready = departure.info->ready;
     if (departure.info->must_leave && !is_leaving(self)) {
         if (!waits || !is_ready ||
-            has_been_tainted_for(ctx, pod, departure.has_replacement ? UNREADY_MS : UNPLACED_MS))
+            has_been_tainted_for(ctx, pod, &pod->repelled_boot_ms,
+                                 departure.has_replacement ? UNREADY_MS
+                                                           : stretched_ms(ctx->view, UNPLACED_MS)))
             pod_evict(ctx, pod, CAUSE_TAINT, "the pod does not tolerate a taint of its node");
     } else if (!pod->workload->controller->runs_to_completion && pod->offered_boot_ms == 0 &&
                (!is_ready || (!waits && departure.has_turn))) {
