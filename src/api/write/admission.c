@@ -13,6 +13,7 @@
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/scale_decision.h"
 #include "model/pod/admitted.h"
 #include "shared_volume_warning.h"
 #include "strategies/strategies.h"
@@ -312,6 +313,17 @@ bool admission_allows_usage(struct api_request *request, const char *key,
     return true;
 }
 
+/* A count that is no higher than the stored one may still override an autoscaler's lower one. */
+static bool raises_decided_count(struct api *api, const char *key, struct bytes before,
+                                 struct bytes after)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_decision_key(key, text))
+        return false;
+    const struct bytes decision = object_body(api, text);
+    return model_effective_replicas(decision, after) > model_effective_replicas(decision, before);
+}
+
 bool admission_allows(struct api_request *request, const char *key,
                       const struct model_object *object)
 {
@@ -323,7 +335,8 @@ bool admission_allows(struct api_request *request, const char *key,
     const struct bytes before = object_body(api, key);
     if (info->pod_keys != NULL && before.size_bytes == 0)
         warn_of_name(request, info, object->key.name);
-    bool changes_pods = info->pod_keys == NULL || !creates_no_pods(info, before, after);
+    bool changes_pods = info->pod_keys == NULL || !creates_no_pods(info, before, after) ||
+                        (info->scalable && raises_decided_count(api, key, before, after));
     if (!changes_pods && info->standalone)
         return escalation_allows_metadata(request, &object->key, before, after);
     if (!changes_pods && !only_stops_pods(before, after) &&

@@ -240,6 +240,22 @@ static bool find_autoscaler(void *context, const struct core_object *object)
     return search->key.size_bytes == 0;
 }
 
+/* A decision outlasts its autoscaler. */
+static bool decision_is_allowed(struct api_request *request, const char *key,
+                                const struct model_object *workload)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_decision_key(key, text) ||
+        model_effective_replicas(object_body(request->api, text), body_of(workload)) <=
+            model_stored_replicas(body_of(workload)))
+        return true;
+    respond_failure(request, 403, "Forbidden", NULL,
+                    "%s \"%s\" is forbidden: the users of the namespace may not scale these pods, "
+                    "but may have chosen their number through an autoscaler; set spec.replicas",
+                    model_kind_info(workload->key.kind)->plural, workload->key.name);
+    return false;
+}
+
 /* An autoscaler was admitted only for the target that it had then, if any. So a workload cannot
  * become one that the namespace's users may not scale while one of them may have written its
  * autoscaler. */
@@ -270,7 +286,7 @@ static bool autoscaler_is_allowed(struct api_request *request, const char *key,
                         model_kind_info(workload->key.kind)->plural, workload->key.name,
                         buf_text(&search.key));
     buf_fini(&search.key);
-    return allowed;
+    return allowed && decision_is_allowed(request, key, workload);
 }
 
 bool later_pods_allow(struct api_request *request, const char *key,

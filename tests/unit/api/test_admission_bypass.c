@@ -305,6 +305,20 @@ START_TEST(a_quota_counts_the_largest_autoscaler_of_a_target)
 }
 END_TEST
 
+START_TEST(a_tenant_cannot_override_the_decision_for_privileged_pods)
+{
+    send_as(NULL, "POST", DEPLOYMENTS, WORKLOAD("'replicas':4,", SPEC("'hostPID':true,", "10m")),
+            201);
+    send_as(NULL, "POST", AUTOSCALERS, AUTOSCALER("h", "1"), 201);
+    for (int i = 0; i < 4; i++)
+        settle();
+    send_as(tenant, "GET", DEPLOYMENTS "/w", NULL, 200);
+    ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 1);
+    send_as(tenant, "PATCH", DEPLOYMENTS "/w/scale", "{'spec':{'replicas':3}}", 403);
+    send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':4}}", 403);
+}
+END_TEST
+
 START_TEST(an_abandoned_decision_does_not_escape_the_quota)
 {
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'3'}}}", 201);
@@ -320,6 +334,12 @@ START_TEST(an_abandoned_decision_does_not_escape_the_quota)
     send_as(tenant, "DELETE", AUTOSCALERS "/h", "{'propagationPolicy':'Orphan'}", 200);
     settle();
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 403);
+    response_free(&response);
+    ask(&rig, "PATCH", DEPLOYMENTS "/w?fieldManager=m&force=true", "application/apply-patch+yaml",
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: w}, spec: {template: {spec: "
+        "{hostPID: true}}}}",
+        &response);
+    ck_assert_int_eq(response.status, 403);
     /* The administrator's count overrides the tenant's decision, and frees the quota. */
     send_as(NULL, "PUT", DEPLOYMENTS "/w", restrictions[0].workload, 200);
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 201);
@@ -1090,6 +1110,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_tenant_can_only_stop_a_privileged_workload, 0, 2 * TIMINGS_COUNT);
     tcase_add_test(tcase, a_pipeline_cannot_repeat_a_privileged_job_of_the_same_name);
     tcase_add_test(tcase, a_quota_counts_the_largest_autoscaler_of_a_target);
+    tcase_add_test(tcase, a_tenant_cannot_override_the_decision_for_privileged_pods);
     tcase_add_test(tcase, an_abandoned_decision_does_not_escape_the_quota);
     tcase_add_test(tcase, an_idle_autoscaler_does_not_hide_a_decision_from_the_quota);
     tcase_add_loop_test(tcase, a_rollback_is_admitted_in_advance, 0, 2);
