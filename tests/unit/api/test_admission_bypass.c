@@ -322,7 +322,7 @@ END_TEST
 START_TEST(an_abandoned_decision_does_not_escape_the_quota)
 {
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'3'}}}", 201);
-    send_as(tenant, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 201);
+    send_as(NULL, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 201);
     send_as(tenant, "POST", AUTOSCALERS, AUTOSCALER("h", "3"), 201);
     for (int i = 0; i < 4; i++)
         settle();
@@ -340,6 +340,7 @@ START_TEST(an_abandoned_decision_does_not_escape_the_quota)
         "{hostPID: true}}}}",
         &response);
     ck_assert_int_eq(response.status, 403);
+    ck_assert_msg(strstr(response.text, "set spec.replicas") != NULL, "%s", response.text);
     /* The administrator's count overrides the tenant's decision, and frees the quota. */
     send_as(NULL, "PUT", DEPLOYMENTS "/w", restrictions[0].workload, 200);
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 201);
@@ -352,7 +353,7 @@ END_TEST
 START_TEST(an_idle_autoscaler_does_not_hide_a_decision_from_the_quota)
 {
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'3'}}}", 201);
-    send_as(tenant, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 201);
+    send_as(NULL, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 201);
     send_as(tenant, "POST", AUTOSCALERS, AUTOSCALER("h", "3"), 201);
     for (int i = 0; i < 4; i++)
         settle();

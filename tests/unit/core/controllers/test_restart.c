@@ -119,7 +119,8 @@ START_TEST(a_removed_slot_does_not_bring_its_template_back)
     world.broken[2] = true;
     world_apply(&world, 0, &(struct world_spec){.replicas = 4, .image = 2, .strategy = SURGE_1});
     world_run(&world, 3000);
-    world_restart(&world, 0, _i % 2 == 1, NULL);
+    for (size_t i = 0; i < world.nodes_count; i++)
+        world_restart(&world, i, _i % 2 == 1, NULL);
     world_run(&world, 15000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 4);
