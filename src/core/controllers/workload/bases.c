@@ -285,9 +285,10 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
     if (!ctx->view->may_heal)
         return;
     /* A node that knows of no old pod may just have missed it, so that alone ends no rollout. */
-    const bool is_certain = rollout_complete(view) || workload->was_empty ||
-                            (workload->is_rolling && !workload->controller->has_stable_names &&
-                             (view->pods.available > 0 || view->spec->strategy.recreate));
+    const bool is_certain =
+        rollout_complete(view) || workload->was_empty ||
+        (workload->is_rolling && (!has_old_base || view->spec->strategy.recreate) &&
+         !workload->controller->has_stable_names);
     workload->was_empty = view->spec->replicas == 0;
     if (wants_old || !is_certain || view->spec->paused)
         return;

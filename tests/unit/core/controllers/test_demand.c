@@ -4,7 +4,6 @@
 #include "world.h"
 
 #define SURGE_1 "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"
-#define BOTH_1  "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":1}}"
 
 static struct world world;
 
@@ -99,9 +98,9 @@ END_TEST
 
 START_TEST(a_finished_rollout_is_not_reversed)
 {
-    apply((struct world_spec){.replicas = 3, .image = 1, .strategy = BOTH_1}, 500);
-    apply((struct world_spec){.replicas = 3, .image = 3, .cpu = "3", .strategy = BOTH_1}, 3000);
-    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 2); /* The third fits nowhere. */
+    apply((struct world_spec){.replicas = 2, .image = 1, .strategy = SURGE_1}, 500);
+    apply((struct world_spec){.replicas = 2, .image = 3, .cpu = "3", .strategy = SURGE_1}, 3000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 2);
     world_kill(&world, 1);
     world_run(&world, 15000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
