@@ -1,6 +1,7 @@
 /* Stops the local pods that have to leave this node (proto/placement.md 5.3). Such a pod is a
  * vacancy in its slot, and normally stops as a duplicate once its replacement is Ready. This file
  * handles the pods that cannot wait for that. */
+#include "base/bytes.h"
 #include "base/minmax.h"
 #include "control_internal.h"
 #include "lifecycle/phase.h"

@@ -7,6 +7,8 @@
 #include "model/pod/admitted.h"
 #include "store/objects.h"
 
+struct control;
+struct control_output;
 struct control_workload;
 struct reconcile_context;
 
