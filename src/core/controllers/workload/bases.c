@@ -142,7 +142,8 @@ static struct slot_history best_old_base(const struct control_workload *workload
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_history base = slot_history(workload, i);
         if (!workload_has_slot(workload, i) || base.template_hash == 0 ||
-            base.template_hash == workload->template_hash || base.generation > workload->generation)
+            base.template_hash == workload->template_hash ||
+            base.generation > workload->generation || is_superseded(workload, base))
             continue;
         if (best.template_hash == 0 || base.has_served > best.has_served ||
             (base.has_served == best.has_served && base.generation < best.generation))
@@ -282,7 +283,7 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
     workload->is_rolling |= has_old_base;
     workload->was_edited |= has_old_base || (workload->stable.template_hash != 0 &&
                                              workload->stable.template_hash != current);
-    if (!ctx->view->may_heal)
+    if (!ctx->view->may_heal && (!rollout_complete(view) || view->spec->replicas == 0))
         return;
     /* A node that knows of no old pod may just have missed it, so that alone ends no rollout. */
     const bool is_certain =
