@@ -83,7 +83,9 @@ static int send_attributes(struct sender *sender, int dir_fd, const char *name, 
             continue;
         memcpy(sender->bytes, key, key_bytes);
         ssize_t value_bytes = lgetxattr(path, key, sender->bytes + key_bytes, ATTRIBUTE_BYTES);
-        if (value_bytes < 0 && reading_may_skip(&sender->reading, errno))
+        /* A symbolic link, which supports no ACL, may have replaced the entry. */
+        if (value_bytes < 0 &&
+            reading_may_skip(&sender->reading, errno == ENOTSUP ? ENOENT : errno))
             continue;
         if (value_bytes < 0)
             return record_fail(sender->error, errno, "read an extended attribute of", name);
