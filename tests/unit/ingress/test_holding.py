@@ -45,7 +45,10 @@ class Holding(unittest.TestCase):
     def feed(self, on_demand=b"b/red/web", **options):
         self.edge.feed(frame(BEGIN), frame(ON_DEMAND, on_demand, b"1"), frame(ON_DEMAND, b"r/blue/b", b"1"),
                        routes("red/a", ("a", "/", False, "red/web:80"), owner="red", **options),
-                       routes("blue/b", ("b", "/", False, "blue/web:80"), owner="blue"), frame(END))
+                       routes("blue/b", ("b", "/", False, "blue/web:80"), owner="blue"),
+                       frame(ON_DEMAND, b"r/green/c", b"1"), frame(ON_DEMAND, b"r/gray/d", b"1"),
+                       routes("green/c", ("c", "/", False, "green/web:80"), owner="green"),
+                       routes("gray/d", ("d", "/", False, "gray/web:80"), owner="gray"), frame(END))
 
     def add_pod(self):
         self.edge.feed(backend("red/web:80", self.pod.getsockname()))
@@ -65,6 +68,15 @@ class Holding(unittest.TestCase):
             if load == expected:
                 return
             self.assertLess(time.monotonic(), deadline, load)
+
+    def expect_only_others_to_wait(self):
+        """Namespaces share a limit if their hashes collide, so one of three is enough."""
+        others = [self.send(1, GET.replace(b"Host: a", b"Host: " + host))[0] for host in (b"b", b"c", b"d")]
+        self.assertEqual(statuses(self.send()), {503: 1})
+        self.pod.listen()
+        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
+        self.edge.feed(*(backend(f"{name}/web:80", self.pod.getsockname()) for name in ("blue", "green", "gray")))
+        self.assertIn(200, statuses(others))
 
     def test_a_burst_reaches_a_server_that_listens_late_and_has_a_short_queue(self):
         self.feed()
@@ -127,28 +139,18 @@ class Holding(unittest.TestCase):
         clients = self.send(PER_NAMESPACE)
         self.await_load(PER_NAMESPACE, PER_NAMESPACE, PER_NAMESPACE)
         self.assertEqual(statuses(self.send()), {503: 1})
-        self.send(1, GET.replace(b"Host: a", b"Host: b"))
-        self.await_load(1, 1, 1, route="blue/b b / blue/web:80")
+        self.expect_only_others_to_wait()
         for client in clients:
             client.close()
-        self.await_load(PER_NAMESPACE + 1, 0, 0)
+        self.await_load(PER_NAMESPACE + 2, 0, 0)
         self.send()
-        self.await_load(PER_NAMESPACE + 2, 1, 1)
+        self.await_load(PER_NAMESPACE + 3, 1, 1)
 
     def test_other_namespaces_can_wait_when_the_total_is_reached(self):
         self.setUp(files_max=4096)
         self.feed()
-        self.edge.feed(frame(ON_DEMAND, b"r/green/c", b"1"), frame(ON_DEMAND, b"r/gray/d", b"1"),
-                       routes("green/c", ("c", "/", False, "green/web:80"), owner="green"),
-                       routes("gray/d", ("d", "/", False, "gray/web:80"), owner="gray"))
         self.assertEqual(statuses(self.send(1000)[-1:]), {503: 1})
-        # Namespaces share a limit if their hashes collide, so one of three is enough.
-        others = [self.send(1, GET.replace(b"Host: a", b"Host: " + host))[0] for host in (b"b", b"c", b"d")]
-        self.assertEqual(statuses(self.send()), {503: 1})
-        self.pod.listen()
-        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
-        self.edge.feed(*(backend(f"{name}/web:80", self.pod.getsockname()) for name in ("blue", "green", "gray")))
-        self.assertIn(200, statuses(others))
+        self.expect_only_others_to_wait()
 
     def test_clients_that_give_up_do_not_flood_the_agent(self):
         self.feed()
