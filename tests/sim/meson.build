@@ -52,6 +52,8 @@ foreach name, options : {
   'undone-shared-detachment': '--nodes 1 --seed 9 --duration 120 --csi',
   'undone-detachment': '--nodes 1 --seed 105 --duration 120 --csi',
   'success-before-its-assignment': '--nodes 4 --seed 8000601 --duration 150 --run-once',
+  'paused-undo-after-restart': '--nodes 4 --seed 2293 --edits',
+  'ordered-set-after-restart': '--nodes 4 --seed 237 --edits',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)
 endforeach

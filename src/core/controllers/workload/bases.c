@@ -135,6 +135,13 @@ static bool may_multiply(const struct reconcile_context *ctx,
                                             is_unrestricted(ctx->view->store, &old));
 }
 
+/* The current template needs no base, unless a pause keeps it from becoming the target. */
+static bool is_inheritable(const struct control_workload *workload, uint64_t template_hash)
+{
+    return template_hash != 0 &&
+           (template_hash != workload->template_hash || workload->spec->paused);
+}
+
 /* Returns the old base that is most likely to work; zeroed if no slot has one. */
 static struct slot_history best_old_base(const struct control_workload *workload)
 {
@@ -151,8 +158,7 @@ static struct slot_history best_old_base(const struct control_workload *workload
     }
     /* This node may have missed the pods that served. */
     const uint64_t stable_hash = workload->stable.template_hash;
-    if (best.template_hash != 0 && !best.has_served && stable_hash != 0 &&
-        stable_hash != workload->template_hash) {
+    if (best.template_hash != 0 && !best.has_served && is_inheritable(workload, stable_hash)) {
         best = workload->stable;
         best.has_served = true;
     }
@@ -200,7 +206,7 @@ static void inherit_bases(const struct reconcile_context *ctx, struct control_wo
         if (slots[i].serves || slots[i].given_up)
             continue;
         struct slot_history base = wanted_base(ctx, workload, i, old);
-        if (base.template_hash == 0 || base.template_hash == workload->template_hash ||
+        if (!is_inheritable(workload, base.template_hash) ||
             base.template_hash == slot_history(workload, i).template_hash)
             continue;
         if (base.template_hash != checked_hash)
@@ -224,8 +230,11 @@ static bool is_failing(const struct reconcile_context *ctx, struct control_workl
     if ((base.keeps_next && base.next_hash == workload->template_hash) ||
         (slot->current && slot->started))
         return true;
-    if (!base.has_served || slot_count_pods(slot, base.template_hash) == 0)
-        return !base.has_served || is_overdue(ctx, workload, ordinal, base.template_hash);
+    /* A node that restarted may not have seen the stable template serve. */
+    if (!base.has_served && base.template_hash != workload->stable.template_hash)
+        return true;
+    if (slot_count_pods(slot, base.template_hash) == 0)
+        return is_overdue(ctx, workload, ordinal, base.template_hash);
     const wall_ms_t due_wall_ms = slot->kept->created_wall_ms + FAILING_AGE_MS;
     return slot->started &&
            (due_wall_ms <= now.wall_ms ||
