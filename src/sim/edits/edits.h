@@ -41,6 +41,7 @@ struct edited {
     uint32_t templates_count, version, previous_version;
     uint32_t replicas, strategy, partition, writes_count;
     bool paused, is_ordered;
+    bool was_empty; /* The last manifest had no replicas. */
     struct template_history histories[EDIT_TEMPLATES_MAX];
 };
 

@@ -94,7 +94,7 @@ static bool old_templates_fit(const struct sim *sim, const struct edited *worklo
 struct pod_census {
     uint32_t replicas; /* For a DaemonSet, the nodes that have a pod. */
     uint32_t target, pods_count;
-    uint64_t ready_slots, target_slots;
+    uint64_t ready_slots;
     bool is_ordered, is_paused;
     struct sim_bounds bounds;
 };
@@ -111,8 +111,6 @@ static struct pod_census take_census(struct sim *sim, const struct edited *workl
         .is_ordered = strcmp(field_text(object, "spec.podManagementPolicy"), "OrderedReady") == 0};
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
         census.pods_count++;
-        census.target_slots |=
-            edits_version_of(pod->template) == census.target ? bit_of_slot(pod) : 0;
         census.ready_slots |= pod->ready && !pod->stopping ? bit_of_slot(pod) : 0;
         census.replicas += workload->kind == EDITED_DAEMONSET && node != last;
         last = node;
@@ -134,10 +132,7 @@ static bool is_available(const struct sim *sim, const struct edited *workload,
     const uint64_t stranded_slots = keeps_target && !fits_somewhere(sim, target)
                                         ? target->served_slots & ~census->ready_slots
                                         : 0;
-    /* Nor does it once its new pod has started, and OrderedReady makes the later slots wait. */
-    const uint64_t first_unready = ~census->ready_slots & (census->ready_slots + 1);
-    const bool awaits_new_pod = (census->target_slots & first_unready) != 0;
-    return (census->is_ordered && (stranded_slots != 0 || awaits_new_pod)) ||
+    return (census->is_ordered && stranded_slots != 0) ||
            count_bits(census->ready_slots | stranded_slots) + census->bounds.unavailable >=
                census->replicas;
 }

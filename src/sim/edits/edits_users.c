@@ -75,10 +75,12 @@ static void send_manifest(struct sim *sim, struct sim_node *node, struct edited 
                template->tolerations, template->is_broken ? SIM_BROKEN_IMAGE : "i",
                template->cpu_milli);
     workload->histories[workload->version].replica_counts |= UINT64_C(1) << workload->replicas;
-    /* Recreate gives up the old template at once, as scaling to zero does. */
-    if (workload->kind == EDITED_DEPLOYMENT && workload->strategy == STRATEGIES_COUNT - 1 &&
-        !workload->paused)
+    /* Recreate gives up the old template at once. A workload without replicas has none. */
+    const bool recreates =
+        workload->kind == EDITED_DEPLOYMENT && workload->strategy == STRATEGIES_COUNT - 1;
+    if ((recreates || workload->was_empty) && !workload->paused)
         workload->histories[workload->version].replica_counts |= 1;
+    workload->was_empty = workload->replicas == 0;
     request_to_api(sim, node,
                    &(struct user_write){.verb = CORE_APPLY,
                                         .key = workload->key,
