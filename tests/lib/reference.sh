@@ -3,6 +3,7 @@
 
 reference_programs=$SHOAL_CACHE/kubernetes/bin
 reference_token=reference-token
+reference_go_settings=()
 
 reference_fetch() { packages_conda "${reference_programs%/bin}" kubernetes-server=1.34 etcd; }
 
@@ -23,10 +24,10 @@ reference_start_apiserver() {
  "users": [{"name": "c", "user": {"token": "$reference_token"}}],
  "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}]}
 EOF
-    machine_spawn "$1" etcd "$dir/etcd" --data-dir "$dir/data" --unsafe-no-fsync
+    machine_spawn "$1" etcd env "${reference_go_settings[@]}" "$dir/etcd" --data-dir "$dir/data" --unsafe-no-fsync
     # With this version of etcd, WatchList would fail every watch that has no resource version.
-    machine_spawn "$1" apiserver env GOGC=400 "$dir/kube-apiserver" --feature-gates WatchList=false \
-        --etcd-servers http://127.0.0.1:2379 --cert-dir "$dir/certificates" \
+    machine_spawn "$1" apiserver env GOGC=400 "${reference_go_settings[@]}" "$dir/kube-apiserver" \
+        --feature-gates WatchList=false --etcd-servers http://127.0.0.1:2379 --cert-dir "$dir/certificates" \
         --advertise-address "$(machine_address "$1")" --service-cluster-ip-range 10.96.0.0/16 --allow-privileged \
         --token-auth-file "$dir/tokens.csv" --authorization-mode RBAC --service-account-issuer https://kubernetes.default.svc \
         --service-account-key-file "$dir/accounts.key" --service-account-signing-key-file "$dir/accounts.key" "${@:2}"
@@ -49,6 +50,7 @@ reference_start() {
 reference_start_scheduling() {
     local dir=$MACHINES_DIR/shared/reference controllers=deployment,replicaset,replicationcontroller,statefulset,daemonset
     controllers+=,job,cronjob,disruption,horizontalpodautoscaling,resourcequota,garbagecollector,taint-eviction-controller
+    local reference_go_settings=(GOGC=800 GOMEMLIMIT=2GiB GOMAXPROCS=1) # These save CPU time.
     reference_start_apiserver "$1" --disable-admission-plugins ServiceAccount,TaintNodesByCondition \
         --runtime-config /v1/events=false,events.k8s.io/v1=false --enable-priority-and-fairness=false \
         --feature-gates SizeBasedListCostEstimate=false
@@ -62,9 +64,9 @@ podMaxBackoffSeconds: 1
 parallelism: 1
 profiles: [{plugins: {score: {enabled: [{name: TaintToleration, weight: 1000}, {name: NodeAffinity, weight: 100}]}}}]
 EOF
-    machine_spawn "$1" scheduler "$dir/kube-scheduler" --config "$dir/scheduler.yaml" --secure-port 0
-    machine_spawn "$1" controllers "$dir/kube-controller-manager" --kubeconfig "$dir/kubeconfig" --leader-elect=false \
-        --secure-port 0 --kube-api-qps 500 --kube-api-burst 500 --controllers "$controllers"
+    machine_spawn "$1" scheduler env "${reference_go_settings[@]}" "$dir/kube-scheduler" --config "$dir/scheduler.yaml" --secure-port 0
+    machine_spawn "$1" controllers env "${reference_go_settings[@]}" "$dir/kube-controller-manager" --kubeconfig "$dir/kubeconfig" \
+        --leader-elect=false --secure-port 0 --kube-api-qps 500 --kube-api-burst 500 --controllers "$controllers"
 }
 
 # reference_install_kubelet MACHINE: copies the programs that tests/compat/kubelet/boot-kubelet.sh needs to the machine.
