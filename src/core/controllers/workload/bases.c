@@ -7,6 +7,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "store/count.h"
+#include "templates/retention.h"
 
 /* An updated slot returns to the old template if it has been vacant for this long. */
 #define FALL_BACK_MS 10000
@@ -35,11 +36,22 @@ static struct slot_history base_of_pod(const struct pod_info *pod, struct slot_h
     return base;
 }
 
-/* An old template whose pods fit nowhere keeps its count too. */
-static void observe_pending(const struct control *control, const struct control_workload *workload,
-                            uint32_t ordinal, struct slot_history *base)
+/* Returns true if a Pending pod of this template is there to replace the base. A pause also keeps
+ * a target that is no longer current, which this node may have missed. */
+static bool is_next_of(const struct reconcile_context *ctx, const struct control_workload *workload,
+                       const struct slot_history *base, uint64_t hash)
 {
-    for (struct pending_pod *pod = pending_from(control, workload->uid, ordinal);
+    return hash == workload->template_hash ||
+           (workload->spec->paused && base->next_hash == 0 &&
+            retention_find(ctx->view->store, workload, 0, hash).generation > base->generation);
+}
+
+/* An old template whose pods fit nowhere keeps its count too. */
+static void observe_pending(const struct reconcile_context *ctx,
+                            const struct control_workload *workload, uint32_t ordinal,
+                            struct slot_history *base)
+{
+    for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, ordinal);
          pod != NULL && pod->mirror.slot == ordinal; pod = pending_after(pod)) {
         const uint64_t hash = pod->mirror.template_hash;
         if (base->template_hash == 0 && hash != workload->template_hash &&
@@ -48,12 +60,12 @@ static void observe_pending(const struct control *control, const struct control_
                                           .template_hash = hash,
                                           .has_record = true};
         else if (base->template_hash != 0 && hash != base->template_hash &&
-                 hash == workload->template_hash)
+                 is_next_of(ctx, workload, base, hash))
             base->next_hash = hash;
     }
 }
 
-static struct slot_history observe_slot(const struct control *control,
+static struct slot_history observe_slot(const struct reconcile_context *ctx,
                                         const struct control_workload *workload, uint32_t ordinal,
                                         const struct slot_assignments *slot)
 {
@@ -76,7 +88,7 @@ static struct slot_history observe_slot(const struct control *control,
             base.next_hash = own.template_hash;
     }
     if (base.template_hash != workload->template_hash)
-        observe_pending(control, workload, ordinal, &base);
+        observe_pending(ctx, workload, ordinal, &base);
     return base;
 }
 
@@ -249,7 +261,7 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
     struct slot_assignments *slots = view->slots + view->first;
     uint64_t stored_hash = workload->template_hash, missing_hash = 0;
     for (uint32_t i = 0; i < workload->slots_count; i++)
-        slot_set_history(workload, i, observe_slot(ctx->control, workload, i, &slots[i]));
+        slot_set_history(workload, i, observe_slot(ctx, workload, i, &slots[i]));
     if (!workload->controller->keeps_templates)
         return;
     inherit_bases(ctx, workload, slots);
@@ -285,8 +297,8 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
         wants_old |= actions[i].base != 0 || actions[i].target != current;
         base.next_hash = actions[i].target != base.template_hash ? actions[i].target : 0;
         base.keeps_next = view->slots[i].base_fails;
-        if (base.template_hash != 0 &&
-            (!view->spec->paused || actions[i].target == base.template_hash))
+        if (base.template_hash != 0 && (!view->spec->paused || view->spec->strategy.recreate ||
+                                        actions[i].target == base.template_hash))
             slot_set_history(workload, i, base);
     }
     workload->is_rolling |= has_old_base;
