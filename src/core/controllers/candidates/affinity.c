@@ -60,6 +60,13 @@ static bool census_take(struct census *census, const struct store_assignment_bri
     return true;
 }
 
+/* A pod that only waits for its replacement must not make room for more pods in other domains. */
+static bool census_is_evicted(const struct census *census)
+{
+    return census->view->repelled && census->pod.spec != NULL &&
+           place_evicts(census->pod.spec, census->view->members[census->match.member].record);
+}
+
 /* Terminating pods count only for anti-affinity. */
 static bool census_selects(struct census *census, const struct store_assignment_brief *assignment)
 {
@@ -67,6 +74,7 @@ static bool census_selects(struct census *census, const struct store_assignment_
     return (assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING ||
             rule->kind == MODEL_RULE_ANTI_AFFINITY) &&
            census_take(census, assignment) &&
+           !(rule->kind == MODEL_RULE_SPREAD && census_is_evicted(census)) &&
            model_rule_selects(rule, &census->affinity->pod.admitted, &census->pod.labels);
 }
 
