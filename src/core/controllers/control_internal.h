@@ -191,6 +191,7 @@ struct control_workload {
     struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
     uint64_t occupancy;        /* `workload_view.occupancy` at the last reconciliation. */
     bool preempts;             /* May preempt pods of lower priority. */
+    int32_t priority;          /* Of the current template. */
     bool has_rules;            /* The spec or a pod has required inter-pod rules. */
     TAILQ_ENTRY(control_workload) with_rules;
     struct profiles profiles;
@@ -220,6 +221,8 @@ struct control_workload {
     boot_ms_t submitted_until_boot_ms;
     /* When `may_heal` became true. Successor delays count from this time. */
     boot_ms_t heal_since_boot_ms;
+    /* Since when it has left this node's free capacity to a pod of higher priority; or 0. */
+    boot_ms_t yields_since_boot_ms;
     struct old_template *old_templates; /* A list; see templates/retention.h. */
     boot_ms_t stable_save_boot_ms;      /* When this node writes the record of `stable`, or 0. */
     struct control_deaths deaths;
@@ -443,6 +446,7 @@ struct control {
     struct balance balance;
     bool may_await;      /* Some workload's pods wait, or used to wait, for unreachable nodes. */
     bool has_priorities; /* Some workload has or had a nonzero priority. */
+    bool may_yield;      /* Some workload has or had `preemptionPolicy: Never`. */
     struct control_waiting waiting; /* Pods whose assignments are being persisted, in order. */
     bool disk_missed;               /* Work was skipped because the disk is stuck. */
     bool capacity_freed;            /* Resources were freed, so pending slots should be retried. */
