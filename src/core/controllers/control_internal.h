@@ -106,7 +106,8 @@ struct slot_history {
     uint64_t next_hash;     /* The template that is replacing it, which a pause keeps; or 0. */
     bool has_record;        /* The pod came from a PodAdmission, which this node may lack. */
     bool has_served;
-    bool keeps_next; /* The base has failed, or a pod of `next_hash` has started. */
+    bool keeps_next;  /* The base has failed, or a pod of `next_hash` has started. */
+    bool lacked_node; /* The base failed because no node was eligible for it. */
 };
 
 /* A pod that a slot lacks. */

@@ -130,9 +130,12 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
 {
     struct rollout rollout = rollout_of(workload);
     scale_down(workload, fill(workload, actions), actions);
-    for (uint32_t i = workload->slots_count; i > 0 && !workload->spec->strategy.on_delete; i--)
-        if (wants(workload->spec, i - 1) && !workload->slots[i - 1].current)
+    for (uint32_t i = workload->slots_count; i > 0 && !workload->spec->strategy.on_delete; i--) {
+        const struct slot_assignments *slot = &workload->slots[i - 1];
+        const bool returns = slot->base_returns && rollout.outdated >= rollout.unavailable_max;
+        if (wants(workload->spec, i - 1) && (!slot->current || returns))
             advance(workload, i - 1, &rollout, &actions[i - 1]);
+    }
     return BOOT_MS_NEVER;
 }
 

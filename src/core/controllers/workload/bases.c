@@ -226,17 +226,25 @@ static void inherit_bases(const struct reconcile_context *ctx, struct control_wo
         checked_hash = base.template_hash;
         base.has_record = true; /* Or the pod would count as admitted while a webhook is down. */
         base.next_hash = workload->spec->paused ? slot_history(workload, i).template_hash : 0;
-        base.keeps_next = false;
+        base.keeps_next = base.lacked_node = false;
         if (is_allowed)
             slot_set_history(workload, i, base);
     }
+}
+
+static bool has_failing_age(const struct reconcile_context *ctx, struct control_workload *workload,
+                            const struct pod_info *pod)
+{
+    const struct instant now = ctx->view->now;
+    const wall_ms_t due_wall_ms = pod->created_wall_ms + FAILING_AGE_MS;
+    return due_wall_ms <= now.wall_ms ||
+           workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
 }
 
 static bool is_failing(const struct reconcile_context *ctx, struct control_workload *workload,
                        uint32_t ordinal, const struct slot_assignments *slot)
 {
     const struct slot_history base = slot_history(workload, ordinal);
-    const struct instant now = ctx->view->now;
     if (slot->serves || base.template_hash == workload->template_hash)
         return false;
     if ((base.keeps_next && base.next_hash == workload->template_hash) ||
@@ -247,10 +255,37 @@ static bool is_failing(const struct reconcile_context *ctx, struct control_workl
         return true;
     if (slot_count_pods(slot, base.template_hash) == 0)
         return is_overdue(ctx, workload, ordinal, base.template_hash);
-    const wall_ms_t due_wall_ms = slot->kept->created_wall_ms + FAILING_AGE_MS;
-    return slot->started &&
-           (due_wall_ms <= now.wall_ms ||
-            workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms)));
+    return slot->started && has_failing_age(ctx, workload, slot->kept);
+}
+
+static bool has_eligible_node(const struct reconcile_context *ctx,
+                              const struct control_workload *workload, uint64_t template_hash)
+{
+    version_auto_t version = {.spec = NULL};
+    if (!version_of_template(ctx->view, workload, template_hash, &version))
+        return false;
+    ctx->control->run_bytes += parse_cost_bytes(version.body);
+    for (size_t i = 0; i < ctx->view->members_count; i++)
+        if (place_eligible(version.spec, ctx->view->members[i].record) == PLACE_ELIGIBLE)
+            return true;
+    return false;
+}
+
+/* Decides whether a slot of an ordered set needs a repair. One that only lacked a node tries its
+ * base once more when there is one, because a broken repair would block all later slots. */
+static void judge_base(const struct reconcile_context *ctx, struct control_workload *workload,
+                       uint32_t ordinal, struct slot_assignments *slot)
+{
+    struct slot_history base = slot_history(workload, ordinal);
+    const uint64_t hash = base.template_hash;
+    if (!base.has_served || hash == workload->template_hash || slot_count_pods(slot, hash) > 0)
+        base.lacked_node = false;
+    else if (is_overdue(ctx, workload, ordinal, hash))
+        base.lacked_node = !has_eligible_node(ctx, workload, hash);
+    slot_set_history(workload, ordinal, base);
+    slot->base_returns = base.lacked_node && has_eligible_node(ctx, workload, hash) &&
+                         (slot->kept == NULL || has_failing_age(ctx, workload, slot->kept));
+    slot->base_fails = !slot->base_returns && is_failing(ctx, workload, ordinal, slot);
 }
 
 /* ---- Entry points */
@@ -278,7 +313,8 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
         slots[i].base_template = runs || hash == stored_hash ? hash : 0;
         slots[i].next_template = base.next_hash;
         slots[i].base_has_served = base.has_served;
-        slots[i].base_fails = workload->spec->in_order && is_failing(ctx, workload, i, &slots[i]);
+        if (workload->spec->in_order)
+            judge_base(ctx, workload, i, &slots[i]);
     }
 }
 
