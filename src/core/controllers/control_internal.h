@@ -447,7 +447,6 @@ struct control {
     struct balance balance;
     bool may_await;      /* Some workload's pods wait, or used to wait, for unreachable nodes. */
     bool has_priorities; /* Some workload has or had a nonzero priority. */
-    bool may_yield;      /* Some workload has or had `preemptionPolicy: Never`. */
     struct control_waiting waiting; /* Pods whose assignments are being persisted, in order. */
     bool disk_missed;               /* Work was skipped because the disk is stuck. */
     bool capacity_freed;            /* Resources were freed, so pending slots should be retried. */

@@ -73,34 +73,43 @@ static bool is_proposer(const struct reconcile_context *ctx, struct control_work
     return now_boot_ms >= begin_boot_ms && now_boot_ms < end_boot_ms;
 }
 
-/* Returns true if the workload may lack a pod that fits here. Its vacancies are outdated if it is
- * about to be reconciled. */
-static bool could_take_room(const struct reconcile_context *ctx,
-                            const struct control_workload *other)
+/* Returns true if `other` may lack a pod that fits here, but not beside one of `spec`. Its
+ * vacancies are outdated if it is about to be reconciled. */
+static bool needs_same_room(const struct reconcile_context *ctx,
+                            const struct control_workload *other, const struct model_workload *spec)
 {
+    static const uint8_t trial_uid[16] = {0};
+    struct place_allocator *allocator = &ctx->control->allocator;
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     char reason[PLACE_REASON_BYTES];
-    return (other->vacancies_count > 0 ||
-            other->due_boot_ms <= ctx->view->now.boot_ms + ASSIGNMENTS_COALESCE_MS) &&
-           self != NULL && other->spec != NULL &&
-           place_eligible(other->spec, self->record) == PLACE_ELIGIBLE &&
-           place_allocator_fits(&ctx->control->allocator, other->spec, reason);
+    if (other->vacancies_count == 0 &&
+        other->due_boot_ms > ctx->view->now.boot_ms + ASSIGNMENTS_COALESCE_MS)
+        return false;
+    if (self == NULL || other->spec == NULL ||
+        place_eligible(other->spec, self->record) != PLACE_ELIGIBLE ||
+        !place_allocator_fits(allocator, other->spec, reason) ||
+        !place_allocator_admit(allocator, trial_uid, spec, false, reason))
+        return false;
+    const bool fit_both = place_allocator_fits(allocator, other->spec, reason);
+    place_allocator_release(allocator, trial_uid);
+    return !fit_both;
 }
 
-/* Returns true while a pod of higher priority goes first, because it could not preempt this one. */
+/* Returns true while a pod of higher priority goes first. It would otherwise have to preempt this
+ * one, which its class may forbid. */
 static bool yields_room(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct model_workload *spec)
 {
     struct control *control = ctx->control;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    if (!control->may_yield)
+    if (!control->has_priorities)
         return false;
     const int32_t priority = control_priority(ctx->view->store, spec->priority_class).value;
     for (const struct control_workload *other = workloads_first(control); other != NULL;
          other = workloads_after(other)) {
         control->run_bytes += COMPARISON_BYTES;
-        if (other == workload || other->preempts || other->priority <= priority ||
-            !could_take_room(ctx, other))
+        if (other == workload || other->settled || other->priority <= priority ||
+            !needs_same_room(ctx, other, spec))
             continue;
         if (workload->yields_since_boot_ms == 0)
             workload->yields_since_boot_ms = now_boot_ms;

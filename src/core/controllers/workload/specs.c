@@ -183,7 +183,6 @@ static void priority_take(struct control *control, const struct store *store,
     const struct model_priority priority = control_priority(store, workload->spec->priority_class);
     workload->preempts = priority.preempts;
     workload->priority = priority.value;
-    control->may_yield |= !priority.preempts;
     control->has_priorities = control->has_priorities || priority.value != 0;
 }
 
