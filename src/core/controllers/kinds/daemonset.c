@@ -26,8 +26,9 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     const uint64_t surge =
         model_int_or_percent_resolve(workload->spec->strategy.surge, workload->slots_count, true);
     const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
-    /* `place` is the position among the nodes that are not updated yet. */
+    /* `place` is the position among the nodes that have an old pod. */
     uint64_t missing = 0, place = 0, doubled_before = 0, doubled_after = 0;
+    bool is_updated = true;
     if (workload->spec->strategy.on_delete) { /* An earlier strategy may have left a surge. */
         for (uint32_t i = 0; i < workload->slots_count; i++)
             actions[i].target = actions[i].base != 0 ? 0 : actions[i].target;
@@ -42,7 +43,8 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         struct slot_action *action = &actions[i];
         doubled_after -= slot->running > 1;
         const uint64_t used = place + doubled_after;
-        place += !slot->done || slot->running > 1;
+        place += (slot->old && !slot->done) || slot->running > 1;
+        is_updated &= slot->done && slot->running <= 1;
         if (action->base == 0)
             continue;
         if (!slot->serves || missing < unavailable)
@@ -54,7 +56,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         missing += slot->serves; /* Later slots count this pod as already stopped. */
     }
     /* An old pod on a node that would get no new one goes last. */
-    if (place == 0)
+    if (is_updated)
         actions[workload->slots_count].base = 0;
     return BOOT_MS_NEVER;
 }
