@@ -123,7 +123,7 @@ struct bytes model_admitted_template(struct bytes workload)
 
 bool model_admitted_is_gated(struct bytes workload)
 {
-    return model_json_contains(workload, "\"schedul", 3) &&
+    return model_json_contains(workload, "\"sched", 3) &&
            model_pod_hold_of(model_admitted_template(workload)) != MODEL_HOLD_NONE;
 }
 
