@@ -106,8 +106,8 @@ struct slot_history {
     uint64_t next_hash;     /* The template that is replacing it, which a pause keeps; or 0. */
     bool has_record;        /* The pod came from a PodAdmission, which this node may lack. */
     bool has_served;
-    bool keeps_next;  /* The base has failed, or a pod of `next_hash` has started. */
-    bool lacked_node; /* The base failed because no node was eligible for it. */
+    bool keeps_next;        /* The base has failed, so the slot wants `next_hash` as a repair. */
+    uint8_t failures_count; /* How often it has failed since the slot last served; at most 2. */
 };
 
 /* A pod that a slot lacks. */

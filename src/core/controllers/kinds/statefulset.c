@@ -75,19 +75,33 @@ struct rollout {
     uint32_t outdated; /* All replicas seen so far that have yet to be updated. */
 };
 
+/* A new pod keeps its turn, unless it is stalled while too many replicas are missing. That follows
+ * a failed repair, a scale-up or a change of the strategy. */
+static bool loses_turn(const struct rollout *rollout, const struct slot_assignments *slot)
+{
+    return slot->is_stalled && slot->base_template != 0 &&
+           rollout->missing > rollout->unavailable_max;
+}
+
+static bool keeps_turn(const struct rollout *rollout, const struct slot_assignments *slot)
+{
+    return slot->current && !loses_turn(rollout, slot);
+}
+
 static struct rollout rollout_of(const struct workload_view *workload)
 {
     uint64_t max = model_int_or_percent_resolve(workload->spec->strategy.unavailable,
                                                 workload->spec->replicas, false);
     struct rollout rollout = {.unavailable_max = max > 0 ? (uint32_t)max : 1};
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        rollout.missing += wants(workload->spec, i) && !workload->slots[i].serves;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
         if (!wants(workload->spec, i))
             continue;
-        rollout.missing += !slot->serves;
         rollout.starting += slot->base_template == workload->spec->template_hash
                                 ? !slot->base_has_served
-                                : slot->current;
+                                : keeps_turn(&rollout, slot);
     }
     return rollout;
 }
@@ -103,7 +117,7 @@ static bool may_renew(const struct workload_view *workload, const struct slot_as
            rollout->outdated < rollout->unavailable_max;
 }
 
-/* Decides what a replica without a pod of the current template runs. */
+/* Decides what a replica runs unless it keeps its turn. */
 static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
                     struct slot_action *action)
 {
@@ -111,7 +125,8 @@ static void advance(const struct workload_view *workload, uint32_t ordinal, stru
     const uint64_t current = workload->spec->template_hash, base = slot->base_template;
     if (ordinal - workload->spec->first_ordinal < workload->spec->strategy.partition) {
         if (slot->kept != NULL || base != 0)
-            action->target = slot->kept != NULL ? slot->kept->template_hash : base;
+            action->target =
+                slot->kept != NULL && !loses_turn(rollout, slot) ? slot->kept->template_hash : base;
         action->base = 0;
         return;
     }
@@ -130,12 +145,9 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
 {
     struct rollout rollout = rollout_of(workload);
     scale_down(workload, fill(workload, actions), actions);
-    for (uint32_t i = workload->slots_count; i > 0 && !workload->spec->strategy.on_delete; i--) {
-        const struct slot_assignments *slot = &workload->slots[i - 1];
-        const bool returns = slot->base_returns && rollout.outdated >= rollout.unavailable_max;
-        if (wants(workload->spec, i - 1) && (!slot->current || returns))
+    for (uint32_t i = workload->slots_count; i > 0 && !workload->spec->strategy.on_delete; i--)
+        if (wants(workload->spec, i - 1) && !keeps_turn(&rollout, &workload->slots[i - 1]))
             advance(workload, i - 1, &rollout, &actions[i - 1]);
-    }
     return BOOT_MS_NEVER;
 }
 

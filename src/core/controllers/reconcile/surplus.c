@@ -107,8 +107,9 @@ static const char *why_surplus(const struct surplus_check *check, const struct p
     if (!is_unwanted(check, own))
         pod->unwanted_boot_ms = 0;
     else if (may_stop_now(check, own, pod))
-        return own->template_hash == check->workload->template_hash ? "the rollout exceeds maxSurge"
-                                                                    : "the template changed";
+        return own->template_hash == check->workload->template_hash
+                   ? "the rollout has too many new pods"
+                   : "the template changed";
     return NULL;
 }
 

@@ -55,7 +55,7 @@ static bool is_same_history(struct slot_history a, struct slot_history b)
     return a.generation == b.generation && a.template_hash == b.template_hash &&
            a.next_hash == b.next_hash && a.has_record == b.has_record &&
            a.has_served == b.has_served && a.keeps_next == b.keeps_next &&
-           a.lacked_node == b.lacked_node;
+           a.failures_count == b.failures_count;
 }
 
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,

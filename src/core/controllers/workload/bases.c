@@ -158,8 +158,10 @@ static bool is_inheritable(const struct control_workload *workload, uint64_t tem
 static struct slot_history best_old_base(const struct control_workload *workload)
 {
     struct slot_history best = {.generation = 0};
+    bool all_have_served = true;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_history base = slot_history(workload, i);
+        all_have_served &= base.has_served || !workload_has_slot(workload, i);
         if (!workload_has_slot(workload, i) || base.template_hash == 0 ||
             base.template_hash == workload->template_hash ||
             base.generation > workload->generation || is_superseded(workload, base))
@@ -170,7 +172,10 @@ static struct slot_history best_old_base(const struct control_workload *workload
     }
     /* This node may have missed the pods that served. */
     const uint64_t stable_hash = workload->stable.template_hash;
-    if (best.template_hash != 0 && !best.has_served && is_inheritable(workload, stable_hash)) {
+    const bool is_unfinished =
+        best.template_hash != 0 ||
+        (!all_have_served && !workload->was_empty && !workload->controller->has_stable_names);
+    if (is_unfinished && !best.has_served && is_inheritable(workload, stable_hash)) {
         best = workload->stable;
         best.has_served = true;
     }
@@ -209,54 +214,33 @@ static struct slot_history wanted_base(const struct reconcile_context *ctx,
 }
 
 static void inherit_bases(const struct reconcile_context *ctx, struct control_workload *workload,
-                          const struct slot_assignments *slots)
+                          const struct slot_assignments *slots, struct slot_history old)
 {
-    const struct slot_history old = best_old_base(workload);
     uint64_t checked_hash = workload->template_hash;
     bool is_allowed = true;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        if (slots[i].serves || slots[i].given_up)
+        const struct slot_history own = slot_history(workload, i);
+        if (slots[i].serves || slots[i].given_up ||
+            (workload->controller->has_stable_names && own.has_served &&
+             slot_count_pods(&slots[i], own.template_hash) > 0))
             continue;
         struct slot_history base = wanted_base(ctx, workload, i, old);
         if (!is_inheritable(workload, base.template_hash) ||
-            base.template_hash == slot_history(workload, i).template_hash)
+            base.template_hash == own.template_hash)
             continue;
         if (base.template_hash != checked_hash)
             is_allowed = may_multiply(ctx, workload, base.template_hash);
         checked_hash = base.template_hash;
         base.has_record = true; /* Or the pod would count as admitted while a webhook is down. */
-        base.next_hash = workload->spec->paused ? slot_history(workload, i).template_hash : 0;
-        base.keeps_next = base.lacked_node = false;
+        base.next_hash = workload->spec->paused ? own.template_hash : 0;
+        base.keeps_next = false;
+        base.failures_count = 0;
         if (is_allowed)
             slot_set_history(workload, i, base);
     }
 }
 
-static bool has_failing_age(const struct reconcile_context *ctx, struct control_workload *workload,
-                            const struct pod_info *pod)
-{
-    const struct instant now = ctx->view->now;
-    const wall_ms_t due_wall_ms = pod->created_wall_ms + FAILING_AGE_MS;
-    return due_wall_ms <= now.wall_ms ||
-           workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
-}
-
-static bool is_failing(const struct reconcile_context *ctx, struct control_workload *workload,
-                       uint32_t ordinal, const struct slot_assignments *slot)
-{
-    const struct slot_history base = slot_history(workload, ordinal);
-    if (slot->serves || base.template_hash == workload->template_hash)
-        return false;
-    if ((base.keeps_next && base.next_hash == workload->template_hash) ||
-        (slot->current && slot->started))
-        return true;
-    /* A node that restarted may not have seen the stable template serve. */
-    if (!base.has_served && base.template_hash != workload->stable.template_hash)
-        return true;
-    if (slot_count_pods(slot, base.template_hash) == 0)
-        return is_overdue(ctx, workload, ordinal, base.template_hash);
-    return slot->started && has_failing_age(ctx, workload, slot->kept);
-}
+/* ---- Repairs of a StatefulSet */
 
 static bool has_eligible_node(const struct reconcile_context *ctx,
                               const struct control_workload *workload, uint64_t template_hash)
@@ -271,21 +255,48 @@ static bool has_eligible_node(const struct reconcile_context *ctx,
     return false;
 }
 
-/* Decides whether a slot of an ordered set needs a repair. One that only lacked a node tries its
- * base once more when there is one, because a broken repair would block all later slots. */
+/* Returns true if a slot that does not serve has waited long enough for its pod, or else for a node
+ * for this template. */
+static bool has_waited(const struct reconcile_context *ctx, struct control_workload *workload,
+                       uint32_t ordinal, const struct slot_assignments *slot,
+                       uint64_t template_hash)
+{
+    if (!slot->started)
+        return is_overdue(ctx, workload, ordinal, template_hash);
+    const struct instant now = ctx->view->now;
+    const wall_ms_t due_wall_ms = slot->kept->created_wall_ms + FAILING_AGE_MS;
+    return due_wall_ms <= now.wall_ms ||
+           workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
+}
+
+/* Sets `base_fails` and `is_stalled`. A broken repair blocks all later slots of an ordered set, so
+ * the base gets a second chance. It gets no third, because the repair may only be slow. */
 static void judge_base(const struct reconcile_context *ctx, struct control_workload *workload,
-                       uint32_t ordinal, struct slot_assignments *slot)
+                       uint32_t ordinal, struct slot_assignments *slot, struct slot_history old)
 {
     struct slot_history base = slot_history(workload, ordinal);
-    const uint64_t hash = base.template_hash;
-    if (!base.has_served || hash == workload->template_hash || slot_count_pods(slot, hash) > 0)
-        base.lacked_node = false;
-    else if (is_overdue(ctx, workload, ordinal, hash))
-        base.lacked_node = !has_eligible_node(ctx, workload, hash);
+    const uint64_t hash = base.template_hash, current = workload->template_hash;
+    const bool runs = slot_count_pods(slot, hash) > 0;
+    const bool has_failed = base.keeps_next && base.next_hash == current;
+    /* A node that restarted may not have seen the base serve in this slot. */
+    const bool has_worked = base.has_served || hash == workload->stable.template_hash ||
+                            (old.has_served && hash == old.template_hash);
+    if (slot->serves) {
+        base.failures_count = 0;
+    } else if (!has_worked) {
+        slot->base_fails = hash != current;
+    } else if (!runs && base.failures_count < 2 &&
+               !(workload->has_own_data && slot->kept != NULL) &&
+               has_waited(ctx, workload, ordinal, slot, current) &&
+               has_eligible_node(ctx, workload, hash)) {
+        slot->is_stalled = true;
+    } else if (hash != current) {
+        slot->base_fails = has_failed || ((runs || !slot->started) &&
+                                          has_waited(ctx, workload, ordinal, slot, hash));
+        if (slot->base_fails && !base.keeps_next && base.failures_count < 2)
+            base.failures_count += has_eligible_node(ctx, workload, hash);
+    }
     slot_set_history(workload, ordinal, base);
-    slot->base_returns = base.lacked_node && has_eligible_node(ctx, workload, hash) &&
-                         (slot->kept == NULL || has_failing_age(ctx, workload, slot->kept));
-    slot->base_fails = !slot->base_returns && is_failing(ctx, workload, ordinal, slot);
 }
 
 /* ---- Entry points */
@@ -299,7 +310,8 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
         slot_set_history(workload, i, observe_slot(ctx, workload, i, &slots[i]));
     if (!workload->controller->keeps_templates)
         return;
-    inherit_bases(ctx, workload, slots);
+    const struct slot_history old = best_old_base(workload);
+    inherit_bases(ctx, workload, slots, old);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_history base = slot_history(workload, i);
         const uint64_t hash = base.template_hash;
@@ -313,8 +325,8 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
         slots[i].base_template = runs || hash == stored_hash ? hash : 0;
         slots[i].next_template = base.next_hash;
         slots[i].base_has_served = base.has_served;
-        if (workload->spec->in_order)
-            judge_base(ctx, workload, i, &slots[i]);
+        if (workload->controller->has_stable_names)
+            judge_base(ctx, workload, i, &slots[i], old);
     }
 }
 

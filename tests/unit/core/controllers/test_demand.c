@@ -126,6 +126,21 @@ START_TEST(a_failing_pod_makes_room_for_its_repair)
 }
 END_TEST
 
+START_TEST(a_stalled_pod_does_not_block_added_replicas)
+{
+    world_apply_statefulset(&world, 0, 1, 2, "");
+    world_run(&world, 3000);
+    world_apply_statefulset(&world, 0, 2, 2, "");
+    world_run(&world, 3000);
+    world_apply_statefulset(&world, 0, 2, 4, "");
+    world_run(&world, 20000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
+    world_run(&world, 30000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/demand");
@@ -139,6 +154,7 @@ int main(void)
     tcase_add_test(tcase, a_finished_rollout_is_not_reversed);
     tcase_add_test(tcase, an_updated_slot_that_fits_nowhere_falls_back);
     tcase_add_test(tcase, a_failing_pod_makes_room_for_its_repair);
+    tcase_add_test(tcase, a_stalled_pod_does_not_block_added_replicas);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
