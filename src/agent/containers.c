@@ -1,5 +1,6 @@
 #include "containers.h"
 
+#include "agent/docker_rules.h"
 #include "agent_internal.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -17,7 +18,6 @@
 #include "jobs.h"
 #include "keys/pod_vault.h"
 #include "model/pod/qos.h"
-#include "network/docker_rules.h"
 #include "network/network_watch.h"
 #include "network/pod_network.h"
 #include "network/podnet.h"

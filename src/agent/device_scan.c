@@ -37,7 +37,8 @@ static void report_device_problems(struct agent *agent)
 static void run_device_scan(void *context)
 {
     struct device_scan *scan = context;
-    device_table_find("", scan->previous, &scan->found);
+    device_table_find(scan->agent->options->hides_devices ? NULL : "", scan->previous,
+                      &scan->found);
 }
 
 static void update_inventory(struct agent *agent, const struct device_table *table)

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/docker_rules.h"
 #include "csi/csi.h"
 #include "device/plugins.h"
-#include "network/docker_rules.h"
 #include "network/pod_network.h"
 #include "pods/secret_dir.h"
 #include "runtime/purge.h"

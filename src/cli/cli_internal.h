@@ -50,6 +50,8 @@ int cli_log_in(struct cli *cli, struct error *error);
 void cli_choose_target(struct cli *cli, struct cli_arguments *arguments);
 /* Returns true if the chosen agent is reached through its Unix socket. */
 bool cli_target_is_local(const struct cli *cli);
+/* Returns "localhost:PORT" if the chosen agent is reached through a forwarded port, or NULL. */
+const char *cli_target_forwarded_address(const struct cli *cli);
 /* Fails in the client-only build, which cannot read or write the database of a node. */
 int cli_require_agent_code(const struct cli *cli, struct error *error);
 /* Gets the client for the chosen agent. The first request opens the connection. */

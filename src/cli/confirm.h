@@ -4,9 +4,6 @@
 
 #include "cli_internal.h"
 
-/* Asks whether to continue, unless the command line has CLI_OPTION_YES. Print the reason first.
- * Fails with ERROR_DENIED if the user declines, or if stdin is not a terminal. */
-int cli_confirm(struct cli *cli, const struct cli_arguments *arguments, struct error *error);
 /* Makes the client ask before each request that the agent considers harmful (model/object/harm.h).
  * Does nothing for a command without CLI_OPTION_YES, and with --yes or --dry-run. */
 void confirm_requests(struct cli *cli, const struct cli_arguments *arguments);

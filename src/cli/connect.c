@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "arguments.h"
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "cli_internal.h"
 #include "client/catalog.h"
@@ -121,6 +122,13 @@ bool cli_target_is_local(const struct cli *cli)
 {
     const char *address = cli->target->context.server.address;
     return cli->target->config == NULL && address != NULL && strncmp(address, "unix:", 5) == 0;
+}
+
+const char *cli_target_forwarded_address(const struct cli *cli)
+{
+    const char *url = cli->target->context.server.address;
+    return url != NULL && string_has_prefix(url, "https://localhost:") ? url + strlen("https://")
+                                                                       : NULL;
 }
 
 int cli_require_agent_code(const struct cli *cli, struct error *error)

@@ -9,6 +9,8 @@ extern const struct cli_option agent_command_options[];
 extern const struct cli_command command_doctor, command_install, command_shutdown,
     command_uninstall;
 extern const struct cli_command command_agent, command_token;
+extern const struct cli_command command_local_up, command_local_status, command_local_add,
+    command_local_power_off, command_local_power_on, command_local_stop, command_local_down;
 
 #define DOCTOR_IMAGE_DEFAULT "python:3.12-slim"
 /* Implements `shoal doctor --gpu`, and returns the exit code. */

@@ -113,7 +113,9 @@ static int write_profile(const struct firewall_needs *needs, struct error *error
 static int ufw_add(const struct firewall_needs *needs, struct error *error)
 {
     const int block_changed = set_block(true, error);
-    const int profile_changed = block_changed < 0 ? -1 : write_profile(needs, error);
+    if (block_changed < 0 || needs->ports_count == 0)
+        return block_changed;
+    const int profile_changed = write_profile(needs, error);
     if (profile_changed < 0)
         return -1;
     if (!profile_is_used())

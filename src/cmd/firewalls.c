@@ -116,8 +116,9 @@ static int configure_network_manager(struct cli *cli, struct error *error)
 static void report_added(struct cli *cli, const char *name, const struct firewall_needs *needs)
 {
     buf_auto_t line = BUF_INIT;
-    buf_printf(&line, "%s: allowed pod traffic, the ports that pods and Services publish, and",
-               name);
+    buf_printf(&line, "%s: allowed pod traffic", name);
+    if (needs->ports_count > 0)
+        buf_append_text(&line, ", the ports that pods and Services publish, and");
     for (size_t i = 0; i < needs->ports_count; i++)
         buf_printf(&line, " %u/%s", needs->ports[i].number, needs->ports[i].protocol);
     cli_print(cli, buf_text(&line));
@@ -127,14 +128,17 @@ int firewalls_configure(struct cli *cli, const struct installation *installation
                         struct error *error)
 {
     struct firewall_needs needs;
-    if (find_needs(installation, &needs, error) < 0)
-        return -1;
+    return find_needs(installation, &needs, error) < 0 ? -1 : firewalls_allow(cli, &needs, error);
+}
+
+int firewalls_allow(struct cli *cli, const struct firewall_needs *needs, struct error *error)
+{
     for (size_t i = 0; i < FIREWALLS_COUNT; i++) {
-        int result = firewalls[i]->is_active() ? firewalls[i]->add(&needs, error) : 0;
+        int result = firewalls[i]->is_active() ? firewalls[i]->add(needs, error) : 0;
         if (result < 0)
             return error_prefix(error, "cannot configure %s", firewalls[i]->name);
         if (result > 0)
-            report_added(cli, firewalls[i]->name, &needs);
+            report_added(cli, firewalls[i]->name, needs);
     }
     return configure_network_manager(cli, error);
 }

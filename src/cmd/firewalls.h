@@ -32,6 +32,8 @@ extern const struct firewall firewall_ufw, firewall_firewalld;
 int firewalls_configure(struct cli *cli, const struct installation *installation,
                         struct error *error);
 int firewalls_restore(struct cli *cli, struct error *error);
+/* Like firewalls_configure(). Without ports, it allows only the traffic of Shoal's interfaces. */
+int firewalls_allow(struct cli *cli, const struct firewall_needs *needs, struct error *error);
 
 /* ---- For the implementations */
 

@@ -9,13 +9,14 @@
 
 int main(int argc, char **argv)
 {
-    static const struct cli_command *const commands[] = {&command_agent,
-                                                         &command_install,
-                                                         &command_shutdown,
-                                                         &command_uninstall,
-                                                         &command_doctor,
-                                                         &command_token,
-                                                         NULL};
+    static const struct cli_command *const commands[] = {
+        &command_agent,          &command_install,
+        &command_shutdown,       &command_uninstall,
+        &command_doctor,         &command_token,
+        &command_local_up,       &command_local_status,
+        &command_local_add,      &command_local_power_off,
+        &command_local_power_on, &command_local_stop,
+        &command_local_down,     NULL};
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
         .agent_binary = "/proc/self/exe",

@@ -10,7 +10,7 @@ if client_only
   subdir_done()
 endif
 
-cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, uv_dep]
+cmd_deps = [base_dep, os_dep, seal_dep, dns_dep, dirtree_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, uv_dep]
 service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])
 pods_service = custom_target('pods_service.h', input: 'shoal-pods.service', output: 'pods_service.h',
@@ -26,6 +26,13 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'firewalls.c',
     'install.c',
     'installation.c',
+    'local/cluster.c',
+    'local/commands.c',
+    'local/forwarder.c',
+    'local/node.c',
+    'local/process.c',
+    'local/settings.c',
+    'local/user.c',
     'local_agent.c',
     'shutdown.c',
     'token.c',

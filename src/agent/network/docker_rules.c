@@ -1,4 +1,4 @@
-#include "docker_rules.h"
+#include "agent/docker_rules.h"
 
 #include <stdio.h>
 

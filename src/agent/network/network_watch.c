@@ -2,12 +2,12 @@
 
 #include <string.h>
 
+#include "agent/docker_rules.h"
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "docker_rules.h"
 #include "floating.h"
 #include "model/decode/service_range.h"
 #include "network_internal.h"

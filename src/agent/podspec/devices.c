@@ -91,8 +91,9 @@ void devices_open(struct agent *agent)
 {
     buf_auto_t description = BUF_INIT;
     agent->devices = MEM_NEW(struct devices);
-    read_huge_pages(agent->devices);
-    device_table_find("", NULL, &agent->devices->table);
+    if (!agent->options->hides_devices)
+        read_huge_pages(agent->devices);
+    device_table_find(agent->options->hides_devices ? NULL : "", NULL, &agent->devices->table);
     count_devices(agent);
     describe_devices(agent, &description);
     log_devices(&description);

@@ -12,12 +12,13 @@
 #include "model/encoding/yaml_reader.h"
 #include "os/file.h"
 
-#define CA_DATA       "certificate-authority-data"
-#define CA_FILE       "certificate-authority"
-#define PEM_BEGIN     "-----BEGIN CERTIFICATE-----\n"
-#define PEM_END       "-----END CERTIFICATE-----\n"
-#define SSH_EXTENSION "shoal.dev/ssh"
-#define ID_EXTENSION  "shoal.dev/cluster"
+#define CA_DATA        "certificate-authority-data"
+#define CA_FILE        "certificate-authority"
+#define PEM_BEGIN      "-----BEGIN CERTIFICATE-----\n"
+#define PEM_END        "-----END CERTIFICATE-----\n"
+#define SSH_EXTENSION  "shoal.dev/ssh"
+#define UNDO_EXTENSION "shoal.dev/previous"
+#define ID_EXTENSION   "shoal.dev/cluster"
 
 static const char *const lists[] = {"clusters", "contexts", "users"};
 #define LISTS_COUNT (sizeof(lists) / sizeof(lists[0]))
@@ -434,5 +435,28 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
                   logs_in ? login_plugin_write(&provider)
                           : copy_fields(user, (const char *const[]){"token", NULL})));
     (void)json_object_set_new(config, "current-context", json_string(name));
+    return 0;
+}
+
+int kubeconfig_merge_temporary(json_t *config, const json_t *added, const char *name,
+                               struct error *error)
+{
+    const char *current = field_text(config, "current-context");
+    if (strcmp(field_text(find(config, "contexts", current, "context"), "user"), name) == 0) {
+        const json_t *cluster = find(config, "clusters", name, "cluster");
+        current = field_text(find(cluster, "extensions", UNDO_EXTENSION, "extension"), "context");
+    }
+    json_auto_t *previous = json_string(current);
+    if (added == NULL) {
+        remove_merged(config, name);
+        remove_entry(config, "clusters", name);
+        remove_entry(config, "contexts", name);
+        (void)json_object_set(config, "current-context", previous);
+        return 0;
+    }
+    if (kubeconfig_merge(config, added, name, true, error) < 0)
+        return -1;
+    set_extension(find(config, "clusters", name, "cluster"), UNDO_EXTENSION,
+                  json_pack("{s:O}", "context", previous));
     return 0;
 }

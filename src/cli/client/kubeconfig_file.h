@@ -52,6 +52,12 @@ void kubeconfig_set_cluster_id(json_t *cluster, const char *id);
 int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
                      struct error *error);
 
+/* Like kubeconfig_merge() with `replace`, but remembers which context was the current one. If
+ * `added` is NULL, removes the entries and returns to that context, unless the user has switched.
+ */
+int kubeconfig_merge_temporary(json_t *config, const json_t *added, const char *name,
+                               struct error *error);
+
 /* Returns true if kubeconfig_merge() added a cluster under this name. */
 bool kubeconfig_is_merged(const json_t *config, const char *name);
 

@@ -22,14 +22,18 @@ static const char *preferred_address(const json_t *servers)
     return floating != NULL ? floating : field_text(json_array_get(items, 0), "address");
 }
 
-static void print_addresses(FILE *out, const json_t *servers, const json_t *link)
+static void print_addresses(const struct cli *cli, const json_t *servers, const json_t *link)
 {
+    FILE *out = cli->io.out;
+    const char *forwarded = cli_target_forwarded_address(cli);
     const json_t *items = field_at(servers, "items");
     (void)fprintf(out,
                   "To log in as %s, open this link within five minutes. It works once.\n\n"
                   "  https://%s/dashboard/#login=%s\n\n"
                   "Others log in on any node with a token from `shoal access create`:\n\n",
-                  field_text(link, "user"), preferred_address(servers), field_text(link, "token"));
+                  field_text(link, "user"),
+                  forwarded != NULL ? forwarded : preferred_address(servers),
+                  field_text(link, "token"));
     for (size_t i = 0; i < json_array_size(items) && i < NODES_SHOWN_MAX; i++)
         (void)fprintf(out, "  https://%s/dashboard/ (%s)\n",
                       field_text(json_array_get(items, i), "address"),
@@ -51,7 +55,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
         result =
             client_call_json(client, "POST", "/shoal/v1/session?link=true", NULL, &link, &error);
     if (result == 0)
-        print_addresses(cli->io.out, servers, link);
+        print_addresses(cli, servers, link);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 

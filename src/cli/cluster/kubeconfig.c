@@ -246,7 +246,9 @@ static int write_merged(const char *path, const struct kubeconfig_change *change
     buf_auto_t text = BUF_INIT;
     json_auto_t *config = NULL;
     int result = kubeconfig_read(path, &config, error);
-    if (result == 0)
+    if (result == 0 && change->is_temporary)
+        result = kubeconfig_merge_temporary(config, change->added, change->name, error);
+    else if (result == 0)
         result = kubeconfig_merge(config, change->added, change->name, change->replace, error);
     if (result == 0 && change->ssh_hosts != NULL)
         kubeconfig_set_ssh_hosts(config, change->name, change->ssh_hosts);
@@ -279,6 +281,22 @@ int kubeconfig_merge_file(const char *path, const struct kubeconfig_change *chan
     if (result < 0 && fd >= 0)
         (void)unlink(buf_text(&lock));
     return result;
+}
+
+int cli_set_temporary_context(struct cli *cli, const char *path, const char *name,
+                              const struct buf *text, struct error *error)
+{
+    buf_auto_t file = BUF_INIT;
+    json_auto_t *added = NULL;
+    if (text == NULL && access(path, F_OK) < 0)
+        return 0;
+    if (text != NULL && kubeconfig_parse(text, &added, error) < 0)
+        return -1;
+    if (added != NULL)
+        (void)json_object_set_new(added, "current-context", json_string(SHARED_NAME));
+    (void)kubeconfig_find_destination(cli, path, &file);
+    const struct kubeconfig_change change = {.name = name, .added = added, .is_temporary = true};
+    return kubeconfig_merge_file(buf_text(&file), &change, error);
 }
 
 static int run_merge(struct cli *cli, const struct cli_arguments *arguments)

@@ -12,6 +12,7 @@ struct kubeconfig_change {
     const char *name;
     const json_t *added;
     bool replace;
+    bool is_temporary; /* Selects kubeconfig_merge_temporary(). */
     json_t *ssh_hosts; /* NULL keeps the existing ones. */
 };
 

@@ -34,6 +34,13 @@ static int check_type(struct podnet *podnet, struct error *error)
                                  "network interface %s exists but is not a bridge", podnet->name);
 }
 
+int podnet_create_bridge(struct podnet *podnet, struct error *error)
+{
+    if (create(podnet, error) < 0 || check_type(podnet, error) < 0)
+        return -1;
+    return podnet_link_up(podnet->socket, podnet->name, &podnet->gateway_index, error);
+}
+
 /* Removes addresses left by a previous agent with another subnet. */
 static int remove_others(struct podnet *podnet, struct error *error)
 {
@@ -68,9 +75,7 @@ int podnet_create_gateway(struct podnet *podnet, struct error *error)
                                         .prefix_bits = podnet->prefix_bits,
                                         .source = podnet_gateway_ip(podnet),
                                         .origin = PODNET_ROUTE_ORIGIN};
-    if (create(podnet, error) < 0 || check_type(podnet, error) < 0 ||
-        podnet_link_up(podnet->socket, podnet->name, &podnet->gateway_index, error) < 0 ||
-        remove_others(podnet, error) < 0 ||
+    if (podnet_create_bridge(podnet, error) < 0 || remove_others(podnet, error) < 0 ||
         podnet_add_address(podnet->socket, podnet->gateway_index, podnet_gateway_ip(podnet),
                            error) < 0)
         return -1;

@@ -9,18 +9,6 @@
 #include "os/file.h"
 #include "podnet_internal.h"
 
-static int open_socket(int protocol, struct nl_sock **ret_socket, struct error *error)
-{
-    *ret_socket = nl_socket_alloc();
-    ASSERT(*ret_socket != NULL);
-    int code = nl_connect(*ret_socket, protocol);
-    if (code == 0)
-        return 0;
-    nl_socket_free(*ret_socket);
-    *ret_socket = NULL;
-    return podnet_nl_error(error, code, "netlink");
-}
-
 static int check(const struct podnet_config *config, const char *name, struct error *error)
 {
     if (strlen(name) >= IFNAMSIZ || name[0] == 0 || strpbrk(name, "/ \t\n") != NULL)
@@ -51,10 +39,10 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     podnet->has_policies = true;
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
     pool_init(&podnet->pool, UINT32_C(1) << (32 - config->prefix_bits));
-    (void)open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
-    (void)open_socket(NETLINK_NETFILTER, &podnet->flows_socket, error);
-    if (open_socket(NETLINK_ROUTE, &podnet->socket, error) < 0 ||
-        open_socket(NETLINK_ROUTE, &podnet->floating_socket, error) < 0 ||
+    (void)podnet_open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
+    (void)podnet_open_socket(NETLINK_NETFILTER, &podnet->flows_socket, error);
+    if (podnet_open_socket(NETLINK_ROUTE, &podnet->socket, error) < 0 ||
+        podnet_open_socket(NETLINK_ROUTE, &podnet->floating_socket, error) < 0 ||
         podnet_create_gateway(podnet, error) < 0 || podnet_open_watch(podnet, error) < 0) {
         podnet_close(podnet);
         return error_prefix(error, "pod network");
@@ -116,10 +104,10 @@ int podnet_purge(const char *name, struct error *error)
     podnet->watch_fd = -1;
     podnet->gateway_index = (int)if_nametoindex(name);
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
-    (void)open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
-    int result = open_socket(NETLINK_ROUTE, &podnet->socket, error);
+    (void)podnet_open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
+    int result = podnet_open_socket(NETLINK_ROUTE, &podnet->socket, error);
     if (result == 0)
-        result = open_socket(NETLINK_ROUTE, &podnet->floating_socket, error);
+        result = podnet_open_socket(NETLINK_ROUTE, &podnet->floating_socket, error);
     if (result == 0 && podnet->gateway_index != 0)
         result = podnet_note_forwarding(podnet, error);
     if (result == 0)

@@ -160,9 +160,12 @@ static inline uint32_t podnet_gateway_ip(const struct podnet *podnet)
 int podnet_remove_floating(struct podnet *podnet, struct error *error);
 
 /* ---- gateway.c */
+/* Creates the device unless it exists, brings it up, and sets `gateway_index`. */
+int podnet_create_bridge(struct podnet *podnet, struct error *error);
 int podnet_create_gateway(struct podnet *podnet, struct error *error);
 
 /* ---- rtnetlink.c: each function sends one message and succeeds if the object already exists. */
+int podnet_open_socket(int protocol, struct nl_sock **ret_socket, struct error *error);
 struct nl_addr *podnet_nl_addr(uint32_t ip, int prefix_bits);
 /* Derives a locally administered MAC address from the IP, so that cached entries stay valid when
  * the IP is reused. */
@@ -174,6 +177,8 @@ int podnet_remove_link(struct nl_sock *socket, const char *name, struct error *e
 int podnet_link_up(struct nl_sock *socket, const char *name, int *ret_index, struct error *error);
 void podnet_await_carrier(struct nl_sock *socket, const char *name);
 int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
+int podnet_add_subnet_address(struct nl_sock *socket, int index, uint32_t ip, int prefix_bits,
+                              struct error *error);
 /* Adds a neighbor entry. It is permanent, because the host limits the number of dynamic entries. */
 int podnet_add_neighbor(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
 struct podnet_route {

@@ -31,6 +31,18 @@ int podnet_nl_error(struct error *error, int code, const char *format, ...)
     return error_set(error, kind, "%s: %s", what, nl_geterror(code));
 }
 
+int podnet_open_socket(int protocol, struct nl_sock **ret_socket, struct error *error)
+{
+    *ret_socket = nl_socket_alloc();
+    ASSERT(*ret_socket != NULL);
+    int code = nl_connect(*ret_socket, protocol);
+    if (code == 0)
+        return 0;
+    nl_socket_free(*ret_socket);
+    *ret_socket = NULL;
+    return podnet_nl_error(error, code, "netlink");
+}
+
 struct nl_addr *podnet_nl_addr(uint32_t ip, int prefix_bits)
 {
     uint32_t wire = htonl(ip);
@@ -103,9 +115,15 @@ void podnet_await_carrier(struct nl_sock *socket, const char *name)
 
 int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct error *error)
 {
+    return podnet_add_subnet_address(socket, index, ip, 32, error);
+}
+
+int podnet_add_subnet_address(struct nl_sock *socket, int index, uint32_t ip, int prefix_bits,
+                              struct error *error)
+{
     char text[16];
     struct rtnl_addr *address = rtnl_addr_alloc();
-    struct nl_addr *local = podnet_nl_addr(ip, 32);
+    struct nl_addr *local = podnet_nl_addr(ip, prefix_bits);
     ASSERT(address != NULL);
     rtnl_addr_set_ifindex(address, index);
     rtnl_addr_set_local(address, local);

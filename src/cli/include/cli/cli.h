@@ -73,6 +73,11 @@ struct cli_io {
  * NO_COLOR. */
 void cli_io_standard(struct cli_io *ret_io);
 
+/* Adds the output of `shoal kubeconfig` to the file `path`, with its shared context as the current
+ * context `name`. If `text` is NULL, undoes that. */
+int cli_set_temporary_context(struct cli *cli, const char *path, const char *name,
+                              const struct buf *text, struct error *error);
+
 /* Runs one command line (argv[0] is the program) and returns the exit code. */
 int cli_main(const struct cli_program *program, const struct cli_io *io, int argc, char **argv);
 

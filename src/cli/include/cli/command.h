@@ -77,6 +77,9 @@ bool cli_flag(const struct cli_arguments *arguments, const char *name, bool fall
 size_t cli_operands_count(const struct cli_arguments *arguments);
 const char *cli_operand(const struct cli_arguments *arguments, size_t index);
 
+/* Asks whether to continue, unless the command line has CLI_OPTION_YES. Print the reason first.
+ * Fails with ERROR_DENIED if the user declines, or if stdin is not a terminal. */
+int cli_confirm(struct cli *cli, const struct cli_arguments *arguments, struct error *error);
 /* Prints a line on stdout. */
 void cli_print(struct cli *cli, const char *line);
 /* Prints "shoal: MESSAGE" on stderr and returns CLI_FAILURE. */

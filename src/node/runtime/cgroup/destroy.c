@@ -131,6 +131,12 @@ int groups_remove_all(struct groups *groups)
     }
 }
 
+bool groups_destroy_parent(struct groups *groups)
+{
+    kill_group(groups, groups->parent);
+    return remove_group(groups, groups->parent) && groups_remove_all(groups) == 0;
+}
+
 /* Returns the number on the line that starts with `word`, or 0 if there is none. */
 static uint64_t counter_of(const char *text, const char *word)
 {

@@ -127,7 +127,7 @@ int groups_create(const struct groups *groups, const char *name, enum groups_sco
 /* Initializes a v1 cpuset, which starts empty and cannot run processes. Copies each level's
  * settings from its parent, then enables clone_children for the descendants
  * (cgroup-v1/cpusets.rst). */
-static int fill_cpuset(const char *mount, const char *name, struct error *error)
+int groups_fill_cpuset(const char *mount, const char *name, struct error *error)
 {
     static const char *const names[] = {"cpuset.cpus", "cpuset.mems"};
     char directory[GROUPS_NAME_BYTES_MAX + 512];
@@ -300,7 +300,7 @@ int groups_open(struct groups *groups, struct error *error)
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
         if (!groups->hierarchies[i].v2 &&
             strcmp(groups->hierarchies[i].controller, "cpuset") == 0 &&
-            fill_cpuset(groups->hierarchies[i].mount, groups->parent, error) < 0)
+            groups_fill_cpuset(groups->hierarchies[i].mount, groups->parent, error) < 0)
             return -1;
     groups_shim_name(groups, name);
     groups->is_open = create_pods(groups, error) == 0 &&

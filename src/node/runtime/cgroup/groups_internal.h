@@ -26,6 +26,10 @@ int groups_create(const struct groups *groups, const char *name, enum groups_sco
  * "Top-down Constraint"). Creates the levels that are missing. */
 int groups_enable_down_to(const char *mount, const char *name, const char *controller,
                           struct error *error);
+/* Lets the v1 cpuset `name` and its descendants run processes. */
+int groups_fill_cpuset(const char *mount, const char *name, struct error *error);
+/* Kills everything below the parent cgroup, and removes it. Returns true once it is gone. */
+bool groups_destroy_parent(struct groups *groups);
 /* Tests on the pods' parent cgroup whether BPF device filtering works. */
 void groups_try_device_filter(struct groups *groups);
 /* Formats the path of a pod's cgroup, or of `leaf` in it, relative to the hierarchy root. */

@@ -67,7 +67,8 @@ struct device_table {
 
 /* Scans the host under `root` ("" except in tests), and loads nvidia-uvm if a GPU needs it. Without
  * a `previous` table, that is all. With one, it also runs nvidia-smi, which can take many seconds,
- * and reports the GPUs that have disappeared. Free the result with device_table_fini(). */
+ * and reports the GPUs that have disappeared. Free the result with device_table_fini(). If `root`
+ * is NULL, the table is empty. */
 void device_table_find(const char *root, const struct device_table *previous,
                        struct device_table *ret_table);
 void device_table_fini(struct device_table *table);
