@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # MACHINE_OFF_US is read by the scripts that source this.
-# Simulates Linux machines on one host, for the demo, the benchmarks and the cluster tests.
+# Simulates Linux machines on one host, for the benchmarks and the cluster tests.
 #
 # A machine is an init process with its own mount, network, PID, UTS, IPC and cgroup namespaces:
 #   - Its root is a tmpfs with the host's /usr (read-only), a small /etc, and new /dev, /proc, /sys, /run and /tmp.
@@ -12,7 +12,7 @@
 # frees its resources. On the host, a run has only one directory and one cgroup per hierarchy, which machines_destroy
 # removes.
 #
-# Usage:  source common.sh; source machines.sh; machines_begin demo; machines_make 5; machine_exec m1 ip address
+# Usage:  source common.sh; source machines.sh; machines_begin test; machines_make 5; machine_exec m1 ip address
 # Another process can attach with machines_open RUN. Machines are named m1, m2, and so on. State is kept in files, so
 # the functions also work in subshells.
 
@@ -21,7 +21,6 @@ MACHINES_MAX=128 # The number of entries in each machine's /etc/hosts.
 _machines_count=0
 MACHINES_RUN=''
 MACHINES_DIR=''
-MACHINES_KEEP=''
 
 # --- the run ----------------------------------------------------------------------------------------------------
 
@@ -44,19 +43,14 @@ machines_begin() {
         die "nodes refuse copies on a disk as full as that of $MACHINES_HOME; set SHOAL_MACHINES to a directory on an emptier one"
 }
 
-# machines_open RUN: attaches to a run that another process created, such as scripts/demo --keep.
+# machines_open RUN: attaches to a run that another process created.
 machines_open() {
     MACHINES_RUN=$1
     MACHINES_DIR=$MACHINES_HOME/$1
     [[ -d $MACHINES_DIR ]] || die "no such run: $1"
 }
 
-# machines_keep: keeps the run after this script exits.
 # machines_list_runs: prints the names of all runs, one per line.
-machines_keep() {
-    MACHINES_KEEP=yes
-    : >"$MACHINES_DIR/keep"
-}
 machines_list_runs() {
     local dir
     for dir in "$MACHINES_HOME"/*/; do
@@ -65,14 +59,13 @@ machines_list_runs() {
     return 0
 }
 
-# machines_sweep: destroys the runs whose owner has died, except kept ones. A lock serializes concurrent sweeps.
+# machines_sweep: destroys the runs whose owner has died. A lock serializes concurrent sweeps.
 machines_sweep() {
     local run pid birth lock
     [[ -d $MACHINES_HOME ]] || return 0
     exec {lock}<"$MACHINES_HOME"
     flock "$lock"
     for run in $(machines_list_runs); do
-        [[ -e $MACHINES_HOME/$run/keep ]] && continue
         read -r pid birth 2>/dev/null <"$MACHINES_HOME/$run/owner" || continue # The run is starting or ending.
         [[ $(_process_birth "$pid") == "$birth" ]] && continue
         (machines_open "$run" && machines_destroy)
@@ -83,9 +76,7 @@ machines_sweep() {
 _machines_on_exit() {
     local -i status=$?
     trap - EXIT INT TERM HUP
-    if [[ -z $MACHINES_KEEP ]]; then
-        machines_destroy || status=1
-    fi
+    machines_destroy || status=1
     exit "$status"
 }
 

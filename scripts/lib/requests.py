@@ -75,4 +75,5 @@ def main():
     print(f"{sum(client.count for client in clients)} requests, {failed} failed", flush=True)
 
 
-main()
+if __name__ == "__main__":
+    main()
