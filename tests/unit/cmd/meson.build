@@ -5,7 +5,7 @@ if mandoc.found()
   test('man-lint', mandoc, suite: 'unit',
     args: ['-T', 'lint', '-W', 'warning', files('../../../docs/man/shoal.1', '../../../docs/man/shoal-agent.8')])
 endif
-foreach name : ['commands', 'transport']
+foreach name : ['commands', 'local', 'transport']
   test('cmd/' + name,
     executable('test_cmd_' + name, 'test_' + name + '.c', dependencies: [cmd_dep, check_dep], c_args: gnu_source),
     suite: 'unit', timeout: 60)

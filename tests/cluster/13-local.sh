@@ -1,0 +1,116 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # Some commands are evaluated later, or on a machine.
+# `shoal local` runs a cluster inside the machine m1, for the user alice. m2 is a neighbor with a registry.
+source "$SHOAL_ROOT/scripts/lib/registry.sh"
+source "$SHOAL_ROOT/tests/lib/traces.sh"
+
+_alice() { machine_exec m1 setpriv --reuid 1000 --regid 1000 --clear-groups env HOME=/tmp/alice "$@"; }
+_sudo_local() { machine_exec m1 env SUDO_UID=1000 SUDO_GID=1000 shoal local "$@" </dev/null; }
+_local_page() { _alice curl -sSf -m 3 http://localhost:8080/; }
+_local_memory_mib() { _alice shoal get nodes -o json | jq -r '.items[].status.allocatable.memory' | numfmt --from auto --to-unit Mi | jq -s add; }
+_local_traces() {
+    network_of m1
+    machine_exec m1 sh -c 'cat /proc/self/mounts; find /sys/fs/cgroup -type d; find /run /etc /var/lib /var/log' | sort
+}
+
+# Only a resolver on m1's loopback address knows the registry, as with systemd-resolved.
+_given_a_workstation() {
+    discard_cluster
+    machines_make 2
+    registry_start m2
+    cp -- "$SHOAL_CACHE/images/busybox-1.tar" "$MACHINES_DIR/shared/"
+    registry_push m2 "docker-archive:$MACHINES_DIR/shared/busybox-1.tar" busybox:1
+    machine_exec m1 sh -e <<SCRIPT
+sed -i /registry.lan/d /etc/hosts
+echo 'nameserver 127.0.0.53' >/run/stub-resolv.conf
+ln -s ../run/stub-resolv.conf /etc/resolv.conf
+mount --bind /var/lib/shoal /var/lib
+mkdir -p /etc/cdi /tmp/alice/.kube
+echo '{"cdiVersion": "0.6.0", "kind": "example.com/gpu", "devices": [{"name": "0", "containerEdits": {"env": ["GPU=0"]}}]}' >/etc/cdi/gpu.json
+echo 'alice:x:1000:1000::/tmp/alice:/bin/sh' >>/etc/passwd
+echo '{"current-context": "work", "contexts": [{"name": "work"}]}' >/tmp/alice/.kube/config
+chown -R 1000:1000 /tmp/alice
+SCRIPT
+    machine_spawn m1 dns python3 -c 'import socket, sys
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("127.0.0.53", 53))
+while True:
+    query, client = server.recvfrom(512)
+    question = query[12:query.index(0, 12) + 5]
+    count = int(question[-3] == 1)  # Type A.
+    record = bytes.fromhex("c00c 0001 0001 00000001 0004") + socket.inet_aton(sys.argv[1])
+    server.sendto(query[:2] + bytes.fromhex(f"8180 0001 {count:04} 0000 0000") + question + record * count, client)' "$(machine_address m2)"
+    await 10 network_is_settled m1
+}
+
+_deploy_locally() {
+    _alice shoal apply --wait --timeout 40s -f - <<YAML
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: site}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: site}
+spec:
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: site}}
+  template:
+    metadata: {labels: {app: site}}
+    spec:
+      nodeSelector: {kubernetes.io/hostname: node-2}
+      terminationGracePeriodSeconds: 1
+      volumes: [{name: site, persistentVolumeClaim: {claimName: site}}]
+      containers:
+      - name: web
+        image: $REGISTRY_HOST/busybox:1
+        command: [sh, -c, 'printf x >>/site/index.html; exec httpd -f -p 8080 -h /site']
+        ports: [{name: http, containerPort: 8080}]
+        volumeMounts: [{name: site, mountPath: /site}]
+$(sed -n '/^---/,$p' "$SHOAL_ROOT/examples/site.yaml")
+YAML
+}
+
+case_a_local_cluster_serves_its_user_and_leaves_no_trace() {
+    local before memory_mib url
+    _given_a_workstation
+    before=$(_local_traces)
+    _alice ln -s /etc/cdi/gpu.json /tmp/alice/link
+    expect_fail 1 machine_exec m1 env SUDO_UID=1000 SUDO_GID=1000 KUBECONFIG=/tmp/alice/link shoal local up --nodes 1
+    expect_match "a kubeconfig that only root may write" "Permission denied" "$output"
+    diff <(say "$before") <(_local_traces)
+
+    _sudo_local up --nodes 2
+    expect_equal "the kubeconfig" "1000 600" "$(_alice stat -c '%u %a' /tmp/alice/.kube/config)"
+    expect_match "the login link" "https://localhost:6443/dashboard/#login=" "$(_alice shoal dashboard)"
+    _deploy_locally || fail "$(_alice shoal describe pods)"
+    expect_soon_equal 20 "the page, which counts the container's starts" x _local_page
+    _alice curl -sSf -m 10 http://10.213.0.12/
+    machine_exec m2 ip route add 10.213.0.0/16 via "$(machine_address m1)"
+    for url in http://m1:8080 https://m1:6443 http://10.213.0.12; do
+        ! machine_exec m2 curl -sk -m 1 "$url" || fail "a neighbor reaches $url"
+    done
+
+    memory_mib=$(_local_memory_mib)
+    _sudo_local add
+    expect_soon 10 "a new node adds no memory" eval '(($(_local_memory_mib) <= memory_mib + 1))'
+    expect_equal "the GPUs" 1 "$(_alice shoal get nodes -o 'jsonpath={.items[*].status.allocatable.example\.com/gpu}')"
+    _sudo_local power-off node-1
+    expect_match "status" "node-1 +off.*node-3 +on" "$(_alice shoal local status)"
+    expect_soon_equal 20 "the page without node-1" x _local_page
+    _sudo_local power-on node-1
+
+    _sudo_local stop
+    expect_fail 1 _sudo_local down
+    expect_match "down, without --yes" "volumes.*not confirmed" "$output"
+    _sudo_local up
+    expect_soon_match 60 "the page after a restart" '^xx+$' _local_page
+
+    machine_exec m1 sh -c 'kill -9 $(pgrep -x "shoal-(node-2|forwarder)"); timeout -s KILL 0.2 env SUDO_UID=1000 SUDO_GID=1000 shoal local up' || true
+    _sudo_local down --yes
+    diff <(say "$before") <(_local_traces)
+    expect_equal "processes" "" "$(shoal_processes m1)"
+    expect_match "the kubeconfig" "current-context: work" "$(_alice cat /tmp/alice/.kube/config)"
+    expect_no_match "the kubeconfig" shoal "$(_alice cat /tmp/alice/.kube/config)"
+}

@@ -1,0 +1,106 @@
+/* Tests the parts of `shoal local` that need no root. tests/cluster/13-local.sh runs a cluster. */
+#include <check.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "local/local.h"
+#include "os/file.h"
+
+static bool routes_ten(const struct address *subnet, uint8_t prefix_bits)
+{
+    return prefix_bits >= 8 && subnet->ip[12] == 10;
+}
+
+START_TEST(the_network_avoids_the_routes_of_the_host)
+{
+    const struct local local = {.network = local_choose_network(routes_ten)};
+    const struct local_string address = local_format_ip(local_node_ip(&local, 2));
+    ck_assert_str_eq(address.text, "172.29.0.12");
+}
+END_TEST
+
+START_TEST(settings_are_stored_and_checked)
+{
+    char path[] = "/tmp/shoal-test-local-XXXXXX";
+    struct error error = ERROR_INIT;
+    struct local local = {.nodes_count = 2,
+                          .network = 0xc6130000,
+                          .ports = {1, 2, 3},
+                          .user = {4000000000, 5, "/a b"}},
+                 read;
+    close(mkstemp(path));
+    ck_assert(local_write(&local, path, &error) == 0 && local_read(&read, path, &error) == 0);
+    ck_assert(read.nodes_count == 2 && read.network == local.network && read.ports[2] == 3);
+    ck_assert_mem_eq(&read.user, &local.user, sizeof(local.user));
+    local.nodes_count = LOCAL_NODES_MAX + 1;
+    ck_assert(local_write(&local, path, &error) == 0 && local_read(&read, path, &error) < 0);
+    ck_assert_int_eq(error.code, ERROR_CORRUPT);
+    unlink(path);
+    ck_assert(local_read(&read, path, &error) == 0 && read.nodes_count == 0);
+}
+END_TEST
+
+START_TEST(a_node_keeps_the_search_list_but_not_the_servers)
+{
+    buf_auto_t text = BUF_INIT;
+    local_node_resolver("\n# stub\nnameserver 127.0.0.53\n\noptions edns0\nsearch lan", "10.0.0.1",
+                        &text);
+    ck_assert_str_eq(buf_text(&text), "nameserver 10.0.0.1\noptions edns0\nsearch lan\n");
+}
+END_TEST
+
+START_TEST(the_kubeconfig_is_the_first_of_the_list)
+{
+    struct local_user user;
+    setenv("SUDO_UID", "3999999999", 1);
+    setenv("KUBECONFIG", ":one:/two", 1);
+    ck_assert(chdir("/dev") == 0 && local_user_find(&user, &ERROR_INIT) == 0);
+    ck_assert_str_eq(user.kubeconfig, "/dev/one");
+    ck_assert_uint_eq(user.uid, 3999999999);
+    unsetenv("KUBECONFIG"); /* Root's $HOME must not stand in for that of an unknown user. */
+    ck_assert_int_eq(local_user_find(&user, &ERROR_INIT), -1);
+}
+END_TEST
+
+START_TEST(a_large_response_follows_a_half_close)
+{
+    static uint8_t sent[4 << 20], received[sizeof(sent) + 1];
+    int client[2], server[2];
+    for (size_t i = 0; i < sizeof(sent); i++)
+        sent[i] = (uint8_t)(i % 251);
+    ck_assert(socketpair(AF_UNIX, SOCK_STREAM, 0, client) == 0);
+    ck_assert(socketpair(AF_UNIX, SOCK_STREAM, 0, server) == 0);
+    if (fork() == 0) {
+        local_relay(client[1], server[1], -1);
+        _exit(0);
+    }
+    if (fork() == 0) {
+        const ssize_t size_bytes = fd_read_full(server[0], received, sizeof(received));
+        fd_write_all(server[0], received, (size_t)size_bytes);
+        _exit(shutdown(server[0], SHUT_WR));
+    }
+    ck_assert(fd_write_all(client[0], sent, sizeof(sent)) == 0 &&
+              shutdown(client[0], SHUT_WR) == 0);
+    ck_assert_int_eq(fd_read_full(client[0], received, sizeof(received)), sizeof(sent));
+    ck_assert_mem_eq(sent, received, sizeof(sent));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("local");
+    TCase *tcase = tcase_create("local");
+    tcase_set_timeout(tcase, 30);
+    tcase_add_test(tcase, the_network_avoids_the_routes_of_the_host);
+    tcase_add_test(tcase, settings_are_stored_and_checked);
+    tcase_add_test(tcase, a_node_keeps_the_search_list_but_not_the_servers);
+    tcase_add_test(tcase, the_kubeconfig_is_the_first_of_the_list);
+    tcase_add_test(tcase, a_large_response_follows_a_half_close);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    const int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? 0 : 1;
+}
