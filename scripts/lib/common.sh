@@ -18,7 +18,7 @@ SHOAL_BUILD_SANITIZE=${SHOAL_BUILD_SANITIZE:-$SHOAL_ROOT/build-sanitize}
 SHOAL_BIN=${SHOAL_BIN:-$SHOAL_BUILD_RELEASE/src/cmd/shoal}
 SHOAL_SIM=${SHOAL_SIM:-$SHOAL_BUILD_RELEASE/tests/sim/shoal-sim}
 CLANG_FORMAT_VERSION=19 # Debian 12 and 13 both have it.
-export LC_ALL=C.UTF-8
+{ export LC_ALL=C.UTF-8; } 2>/dev/null # The virtual machine of the demo has no locales.
 [[ :$PATH: == *:/usr/sbin:* ]] || PATH+=:/usr/sbin # Debian omits it for ordinary users.
 
 if [[ -t 1 && -z ${NO_COLOR:-} ]]; then

@@ -94,7 +94,7 @@ case_a_local_cluster_serves_its_user_and_leaves_no_trace() {
 
     memory_mib=$(_local_memory_mib)
     _sudo_local add
-    expect_soon 10 "a new node adds no memory" eval '(($(_local_memory_mib) <= memory_mib + 1))'
+    expect_soon 10 "a new node adds no memory" eval '(($(_local_memory_mib) <= 1 + '"$memory_mib))"
     expect_equal "the GPUs" 1 "$(_alice shoal get nodes -o 'jsonpath={.items[*].status.allocatable.example\.com/gpu}')"
     _sudo_local power-off node-1
     expect_match "status" "node-1 +off.*node-3 +on" "$(_alice shoal local status)"

@@ -6,4 +6,4 @@ mount -t ext4 /dev/vda /var/lib
 mkdir -p /var/log
 tar -xOf /python.tar layer.tar | tar -x -C /
 cd /shoal
-SHOAL_BIN=/bin/shoal SHOAL_DEMO_GUEST=yes exec bash scripts/lib/demo_tour.sh /python.tar "$@"
+NO_COLOR=1 SHOAL_BIN=/bin/shoal SHOAL_DEMO_GUEST=yes exec bash scripts/lib/demo_tour.sh /python.tar "$@"

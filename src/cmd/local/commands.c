@@ -1,4 +1,4 @@
-/* shoal local: runs a cluster on this host, for trying and developing. */
+/* The commands of `shoal local`, which runs a cluster on this host. */
 #include <errno.h>
 #include <linux/capability.h>
 #include <linux/magic.h>

@@ -16,7 +16,7 @@ network_lib = static_library('network', combine ? units : files(
     'host_address.c',
     'host_ports.c',
     'ip_pool.c',
-    'local_network.c',
+    'local/local_network.c',
     'network_policy_rules.c',
     'nft.c',
     'nft_rule.c',
