@@ -2,7 +2,7 @@ model_test_lib = static_library('model_test', 'support.c', dependencies: [model_
 model_test_dep = declare_dependency(link_with: model_test_lib, dependencies: [model_dep, check_dep],
   compile_args: gnu_source + [
     '-DMANIFESTS="' + meson.current_source_dir() / 'manifests' + '"',
-    '-DTABLE="' + meson.project_source_root() / 'docs' / 'reference' / 'fields.md' + '"',
+    '-DREFERENCE="' + meson.project_source_root() / 'docs' / 'reference' + '"',
     '-DSAMPLES="' + meson.project_source_root() / 'tests' / 'cluster' / 'kinds' + '"',
     '-DEXAMPLES="' + meson.project_source_root() / 'examples' + '"'])
 foreach name, suite : {
@@ -18,6 +18,7 @@ foreach name, suite : {
     'managed_fields': 'unit',
     'mlflow': 'unit',
     'manifests': 'golden',
+    'own_names': 'unit',
     'patch': 'unit',
     'pipeline': 'unit',
     'pod_security': 'unit',

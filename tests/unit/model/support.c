@@ -93,3 +93,18 @@ struct model_object load_one(const char *text)
     mem_free(objects.items);
     return object;
 }
+
+void expect_page(const char *path, struct buf *page)
+{
+    if (getenv("SHOAL_UPDATE_GOLDEN") != NULL) {
+        FILE *file = fopen(path, "wb");
+        ck_assert_ptr_nonnull(file);
+        ck_assert_uint_eq(fwrite(page->data, 1, page->size_bytes, file), page->size_bytes);
+        fclose(file);
+    }
+    size_t size_bytes;
+    char *published = read_file(path, &size_bytes);
+    ck_assert_msg(strcmp(published, buf_text(page)) == 0,
+                  "%s is out of date; SHOAL_UPDATE_GOLDEN=1 regenerates it", path);
+    mem_free(published);
+}

@@ -210,17 +210,7 @@ START_TEST(the_published_table_matches_the_schema)
             buf_append_text(&table, "\n`spec.template` has the metadata and spec of a Pod; "
                                     "`restartPolicy` is Always.\n");
     }
-    if (getenv("SHOAL_UPDATE_GOLDEN") != NULL) {
-        FILE *file = fopen(TABLE, "wb");
-        ck_assert_ptr_nonnull(file);
-        ck_assert_uint_eq(fwrite(table.data, 1, table.size_bytes, file), table.size_bytes);
-        fclose(file);
-    }
-    size_t size_bytes;
-    char *published = read_file(TABLE, &size_bytes);
-    ck_assert_msg(strcmp(published, buf_text(&table)) == 0,
-                  "%s is out of date; SHOAL_UPDATE_GOLDEN=1 regenerates it", TABLE);
-    mem_free(published);
+    expect_page(REFERENCE "/fields.md", &table);
     buf_fini(&table);
 }
 END_TEST

@@ -1,0 +1,399 @@
+#include "own_names.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "checker.h"
+#include "encoding/json/json.h"
+#include "formats.h"
+#include "model/decode/address_pool.h"
+#include "model/decode/gateway.h"
+#include "model/decode/ingress.h"
+#include "model/decode/service.h"
+#include "model/decode/workload.h"
+#include "model/object/acme.h"
+#include "model/object/canary.h"
+#include "model/object/revision.h"
+#include "model/object/volume.h"
+#include "model/object/volume_attachment.h"
+#include "model/object/volume_group.h"
+#include "model/object/volume_policy.h"
+#include "model/pipeline/grid.h"
+#include "model/pipeline/pipeline.h"
+#include "model/pod/compose_settings.h"
+#include "model/pod/finish_requests.h"
+#include "model/pod/seed_volumes.h"
+#include "model/pod/snapshot_hooks.h"
+#include "model/pod/task_template.h"
+#include "model/pod/ulimits.h"
+#include "model/pod/user.h"
+#include "model/schema/limits.h"
+#include "model/units/timestamp.h"
+
+#define PREFIX MODEL_OWN_PREFIX
+/* Enough for any 64-bit number. */
+#define NUMBER_DIGITS_MAX 20
+/* Enough for the names of a container, a user and a group. */
+#define USER_CHARS_MAX     255
+#define HOSTNAME_CHARS_MAX 63
+#define HOSTNAME_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+/* Maximum canary-weight-total. Ingress validation later checks the steps against the Ingress's own
+ * total. */
+#define CANARY_WEIGHT_MAX 999999
+
+/* ---- Values */
+
+static bool is_number(const char *text)
+{
+    size_t length = strlen(text);
+    return length > 0 && length <= NUMBER_DIGITS_MAX && strspn(text, "0123456789") == length;
+}
+
+static bool is_idle_seconds(const char *text)
+{
+    const unsigned long long seconds = is_number(text) ? strtoull(text, NULL, 10) : 0;
+    return seconds > 0 && seconds <= MODEL_IDLE_CONNECTION_S_MAX;
+}
+
+static bool is_time(const char *text)
+{
+    wall_ms_t wall_ms = 0;
+    return timestamp_parse(text, &wall_ms);
+}
+
+static bool is_percent(const char *text)
+{
+    uint32_t percent = 0;
+    return model_ingress_percent(text, &percent);
+}
+
+static bool is_canary_steps(const char *text)
+{
+    struct model_canary_steps steps;
+    struct error ignored = ERROR_INIT;
+    return model_canary_steps_parse(text, CANARY_WEIGHT_MAX, &steps, &ignored) == 0;
+}
+
+static bool is_floating_address(const char *text)
+{
+    return model_ipv4_parse(text) != 0 || strcmp(text, MODEL_FLOATING_ADDRESS_AUTO) == 0;
+}
+
+static bool is_step_name(const char *text)
+{
+    return text != NULL && model_format_fits(MODEL_FORMAT_LABEL_NAME, text);
+}
+
+static bool is_digest(const char *text)
+{
+    static const char algorithm[] = "sha256:";
+    if (text == NULL || !string_has_prefix(text, algorithm))
+        return false;
+    text += strlen(algorithm);
+    return strlen(text) == 64 && strspn(text, "0123456789abcdef") == 64;
+}
+
+/* Returns true for a list such as "web=sha256:... sidecar=sha256:...". */
+static bool is_images(const char *text)
+{
+    while (*text != '\0') {
+        size_t length = strcspn(text, " ");
+        if (memchr(text, '=', length) == NULL)
+            return false;
+        text += length + (text[length] == ' ');
+    }
+    return true;
+}
+
+static bool is_user(const char *text)
+{
+    const char *user = strchr(text, '=');
+    return user != NULL && user != text && user[1] != '\0' && strlen(text) <= USER_CHARS_MAX;
+}
+
+static bool is_hostname_template(const char *text)
+{
+    struct model_task task;
+    buf_auto_t name = BUF_INIT;
+    for (size_t i = 0; i < MODEL_TASK_FIELDS_COUNT; i++)
+        task.values[i] = "x";
+    model_template_expand(text, &task, &name);
+    return name.size_bytes > 0 && name.size_bytes <= HOSTNAME_CHARS_MAX &&
+           strspn(buf_text(&name), HOSTNAME_CHARS) == name.size_bytes;
+}
+
+static bool is_ulimits(const char *text)
+{
+    struct model_ulimits limits;
+    return model_ulimits_parse(text, &limits);
+}
+
+static bool is_files(const char *text)
+{
+    json_t *files = model_json_parse(text, MODEL_OBJECT_VALUES_MAX),
+           *from = json_object_get(files, "from");
+    const char *to = model_json_text(files, "to");
+    size_t valid_count = (size_t)is_step_name(to) + (size_t)json_is_object(from);
+    bool valid = json_is_object(files) && json_object_size(files) == valid_count &&
+                 json_object_size(from) <= MODEL_FILES_SOURCES_MAX;
+    JSON_OBJECT_FOREACH (step, digest, from) {
+        const char *value = json_text(digest);
+        valid = valid && is_step_name(step) && is_digest(value);
+    }
+    json_decref(files);
+    return valid;
+}
+
+static bool is_grid_parameter(const json_t *parameter)
+{
+    const json_t *values = json_object_get(parameter, "values");
+    const char *name = model_json_text(parameter, "name");
+    JSON_ARRAY_FOREACH (value, values)
+        if (!json_is_string(value))
+            return false;
+    return name != NULL && model_format_fits(MODEL_FORMAT_LABEL_VALUE, name) &&
+           json_array_size(values) > 0 && json_array_size(values) <= MODEL_GRID_MAX &&
+           json_object_size(parameter) == 2;
+}
+
+static bool is_grid(const char *text)
+{
+    json_auto_t *grid = model_json_parse(text, MODEL_GRID_VALUES_MAX);
+    bool valid = json_is_array(grid) && json_array_size(grid) <= MODEL_GRID_PARAMETERS_MAX &&
+                 model_grid_size(grid) <= MODEL_GRID_MAX;
+    JSON_ARRAY_FOREACH (item, grid)
+        valid = valid && is_grid_parameter(item);
+    return valid;
+}
+
+static bool is_hook_setting(const char *key, const char *value)
+{
+    const struct model_pair pair = {key, value};
+    struct model_snapshot_hooks hooks;
+    struct error ignored = ERROR_INIT;
+    if (model_snapshot_hooks_decode(&(struct model_pairs){&pair, 1}, &hooks, &ignored) < 0)
+        return false;
+    model_snapshot_hooks_fini(&hooks);
+    return true;
+}
+
+static bool is_hook_command(const char *text)
+{
+    return is_hook_setting(MODEL_HOOK_PRE, text);
+}
+
+static bool is_hook_timeout(const char *text)
+{
+    return is_hook_setting(MODEL_HOOK_TIMEOUT, text);
+}
+
+static bool is_volume_group(const char *text)
+{
+    size_t count = 0;
+    for (const char *name = text;; name++) {
+        size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+        name += length;
+        if (length == 0 || length > MODEL_NAME_CHARS_MAX || ++count > MODEL_VOLUME_GROUP_NAMES_MAX)
+            return false;
+        if (*name != ',')
+            return *name == '\0';
+    }
+}
+
+static bool is_copied_files(const char *text)
+{
+    json_auto_t *sources = json_loads(text, 0, NULL);
+    JSON_OBJECT_FOREACH (path, volume, sources)
+        if (path[0] != '/' || !json_is_string(volume))
+            return false;
+    return json_is_object(sources);
+}
+
+static bool is_snapshot_id(const char *text)
+{
+    return strlen(text) == MODEL_SNAPSHOT_ID_CHARS &&
+           strspn(text, "0123456789abcdef") == MODEL_SNAPSHOT_ID_CHARS;
+}
+
+/* ---- The table */
+
+#define LEVEL(name, place, ...) static const struct model_own_level name = {place, {__VA_ARGS__}}
+LEVEL(workloads, "a workload", "Deployment", "StatefulSet", "DaemonSet", "ReplicaSet",
+      "ReplicationController", "Job", "JobTemplateSpec", "Pod");
+LEVEL(rollouts, "a Deployment, StatefulSet or DaemonSet", "Deployment", "StatefulSet", "DaemonSet");
+LEVEL(deployments, "a Deployment", "Deployment");
+LEVEL(jobs, "a Job or a CronJob's jobTemplate", "Job", "JobTemplateSpec");
+LEVEL(pods, "a Pod or a pod template", "Pod", "PodTemplateSpec");
+LEVEL(services, "a Service", "Service");
+LEVEL(balancers, "a Service or Gateway", "Service");
+LEVEL(ingresses, "an Ingress", "Ingress");
+LEVEL(claims, "a PVC", "PersistentVolumeClaim");
+LEVEL(volumes, "a PVC, or in the parameters of a StorageClass", "PersistentVolumeClaim");
+LEVEL(namespaces, "a Namespace", "Namespace");
+
+#define TEXT    .fits = NULL
+#define FLAG    .choices = {"true", "false"}
+#define COMMAND .fits = is_hook_command, .expected = "a shell script or a JSON array of strings"
+#define NUMBER  .fits = is_number, .expected = "an integer"
+#define LABEL   .is_label = true
+
+const struct model_own_name model_own_names[] = {
+    {MODEL_ANNOTATION_PLACEMENT, &workloads,
+     "With pack, pods fill one node before the next. The default is spread.",
+     .choices = {"spread", "pack"}},
+    {MODEL_ANNOTATION_REBALANCE, &workloads,
+     "With never, pods do not move just to even out the load.", .choices = {"always", "never"}},
+    {PREFIX "restart-on-change", &rollouts,
+     "Replaces the pods when one of their ConfigMaps or Secrets changes.", FLAG},
+    {MODEL_ANNOTATION_UNDO, &deployments,
+     "Returns to the last working template after a failed rollout.", FLAG},
+    {PREFIX "gang", &jobs, "Starts all pods of an Indexed Job together, or none.", FLAG},
+    {MODEL_ANNOTATION_FINISH_REQUESTS, &pods, "Delays SIGTERM until the pod has no open request.",
+     FLAG},
+    {MODEL_ANNOTATION_IDLE_CONNECTION, &pods,
+     "How long a connection is silent before it counts as idle. The default is 15.",
+     .fits = is_idle_seconds, .expected = "a number of seconds from 1 to 86400"},
+    {MODEL_ANNOTATION_USER, &pods, "Runs a container as a user that is named in its image.",
+     .fits = is_user, .expected = "CONTAINER=USER or CONTAINER=USER:GROUP"},
+    {MODEL_ANNOTATION_ULIMITS, &pods, "Sets the resource limits of processes. -1 means no limit.",
+     .fits = is_ulimits,
+     .expected = "a list of NAME=SOFT:HARD, such as \"nofile=1024:4096,memlock=-1:-1\""},
+    {MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, &pods,
+     "Uses the image's HEALTHCHECK if there is no readiness probe.", FLAG},
+    {MODEL_ANNOTATION_MAY_COMPLETE, &pods, "Does not restart a Deployment's pod that exits with 0.",
+     FLAG},
+    {MODEL_ANNOTATION_EXPAND_TEMPLATES, &pods,
+     "Expands Swarm's templates in the values of variables.", FLAG},
+    {MODEL_ANNOTATION_HOSTNAME_TEMPLATE, &pods, "Sets the host name from a Swarm template.",
+     .fits = is_hostname_template,
+     .expected = "a host name with placeholders, such as \"db-{{.Task.Slot}}\""},
+    {MODEL_ANNOTATION_SEED_VOLUMES, &pods,
+     "Volumes, separated by commas, that start with the image's files.", TEXT},
+    {MODEL_ANNOTATION_COPY_FILES, &pods,
+     "Copies the files of a ConfigMap or Secret into a mounted PVC.", .fits = is_copied_files,
+     .expected = "JSON that maps mount paths to volumes, such as {\"/conf\": \"files\"}"},
+    {MODEL_HOOK_PRE, &pods, "Runs before each snapshot of the pod's volumes.", COMMAND},
+    {MODEL_HOOK_POST, &pods, "Runs after each snapshot of the pod's volumes.", COMMAND},
+    {MODEL_HOOK_CONTAINER, &pods, "The container of both commands. The default is the first.",
+     TEXT},
+    {MODEL_HOOK_TIMEOUT, &pods, "The time for each command. The default is 30s.",
+     .fits = is_hook_timeout, .expected = "a duration of at most 10m"},
+    {MODEL_ANNOTATION_ALL_PORTS, &services, "Forwards every port of the cluster IP to the pods.",
+     FLAG},
+    {MODEL_ANNOTATION_DOTTED_NAME, &services,
+     "Also resolves the Service's name with dots in place of dashes.", FLAG},
+    {MODEL_ANNOTATION_AUTH_SERVER, &services,
+     "Lets the Ingresses of all namespaces name it in auth-url.", FLAG},
+    {MODEL_ANNOTATION_FLOATING_ADDRESS, &balancers,
+     "The address from an AddressPool. Set it to auto to get one.", .fits = is_floating_address,
+     .expected = "an IPv4 address or \"" MODEL_FLOATING_ADDRESS_AUTO "\""},
+    {MODEL_ANNOTATION_CANARY_STEPS, &ingresses, "Raises a canary's weight over time.",
+     .fits = is_canary_steps,
+     .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
+                 "25:30m, 100\""},
+    {MODEL_ANNOTATION_CANARY_ERRORS, &ingresses,
+     "Stops a canary that has more 5xx responses than this.", .fits = is_percent,
+     .expected = "a percentage of the canary's requests, such as \"5%\""},
+    {MODEL_ANNOTATION_CANARY_MIRROR, &ingresses,
+     "Sends the canary copies of requests, and discards its responses.", FLAG},
+    {MODEL_ANNOTATION_VOLUME_GROUP, &claims, "Keeps these volumes on one node.",
+     .fits = is_volume_group, .expected = "the names of at most 64 PVCs, separated by commas"},
+    {MODEL_ANNOTATION_RESTORE, &claims,
+     "Fills a new PVC from a scheduled snapshot of its dataSource.", .fits = is_snapshot_id,
+     .expected = "an ID from `shoal volume snapshots`"},
+    /* `model_check_volume_policy` checks the values of these. */
+    {MODEL_VOLUME_REPLICAS, &volumes,
+     "The number of copies on other nodes, from 0 (the default) to 4.", TEXT},
+    {MODEL_VOLUME_REPLICATION_INTERVAL, &volumes,
+     "The age that a replica should not exceed. The default is 1m.", TEXT},
+    {MODEL_VOLUME_FAILOVER, &volumes,
+     "How a replica is promoted: manual (the default) or automatic.", TEXT},
+    {MODEL_VOLUME_FAILOVER_MAX_AGE, &volumes,
+     "The oldest replica that is promoted automatically. The default is three intervals.", TEXT},
+    {MODEL_VOLUME_FAILOVER_OUTAGE_DELAY, &volumes,
+     "The wait for the volume's node after an outage of the cluster. The default is 15m.", TEXT},
+    {MODEL_VOLUME_SNAPSHOT_SCHEDULE, &volumes, "A cron schedule for snapshots, in UTC.", TEXT},
+    {MODEL_VOLUME_SNAPSHOT_KEEP, &volumes,
+     "How many snapshots to keep. The default is 7, and 0 removes all.", TEXT},
+    {MODEL_VOLUME_SNAPSHOT_FREEZE, &volumes,
+     "How long a snapshot may freeze the pods, up to 30s. The default is 900 ms.", TEXT},
+    {MODEL_VOLUME_FILESYSTEM, &volumes,
+     "The volume's file system: auto (the default), dedicated or host.", TEXT},
+    {MODEL_VOLUME_BACKUP, &volumes, "With false, off-site backups leave out the volume's data.",
+     TEXT},
+    {PREFIX "service-account-issuer", &namespaces,
+     "On kube-system, the issuer URL of service account tokens.", TEXT},
+    {PREFIX "user-namespaces", &namespaces, "With required, pods must set hostUsers to false.",
+     LABEL},
+    {PREFIX "metadata-service", &namespaces,
+     "With allow, pods may reach the cloud's metadata service.", LABEL},
+    /* Shoal sets the rest. They are still validated, because clients can change them. */
+    {MODEL_ANNOTATION_FILES, NULL, "The files that a pipeline's pod reads and writes.",
+     .fits = is_files,
+     .expected = "JSON such as {\"to\": \"train\", \"from\": {\"prepare\": \"sha256:DIGEST\"}}; "
+                 "pipelines set it from the `files` of a step"},
+    {MODEL_ANNOTATION_GRID, NULL, "The parameter grid of a pipeline's pod.", .fits = is_grid,
+     .expected = "JSON such as [{\"name\": \"rate\", \"values\": [\"0.1\"]}]; pipelines set it "
+                 "from the `grid` of a step"},
+    {MODEL_ANNOTATION_IMAGES, NULL, "The image digests of a revision.", .fits = is_images,
+     .expected = "CONTAINER=DIGEST pairs separated by spaces"},
+    {MODEL_ANNOTATION_ROLLOUT, NULL, "The result of a revision's rollout.",
+     .choices = {"complete", "failed"}},
+    {MODEL_ANNOTATION_UNDONE, NULL, "Why a Deployment was rolled back.", TEXT},
+    {PREFIX "reverted-revision", NULL, "The revision of a workload that `shoal up` has reverted.",
+     NUMBER},
+    {MODEL_ANNOTATION_CATCH_ALL_OWNER, NULL,
+     "The namespace that had the catch-all host when a Gateway or route was written.", TEXT},
+    {MODEL_ANNOTATION_CANARY_STOPPED, NULL, "Why a canary was stopped. Remove it to resume.", TEXT},
+    {MODEL_ANNOTATION_ACME_SERVER, NULL, "The CA that issued a Secret's certificate.", TEXT},
+    {MODEL_ANNOTATION_ACME_FINGERPRINT, NULL, "A hash of the certificate that Shoal stored.", TEXT},
+    {PREFIX "scheduled-timestamp", NULL, "The time for which a PipelineRun was scheduled.",
+     .fits = is_time, .expected = "a time such as 2030-01-31T08:00:00Z"},
+    {PREFIX "forbids-concurrency", NULL, "Marks a Job that runs under its CronJob's lease.", TEXT},
+    {PREFIX "configs-changed", NULL, "The change that last restarted a workload's pods.", NUMBER},
+    {PREFIX "config-checksum", NULL, "A hash of a Compose service's ConfigMaps and Secrets.", TEXT},
+    {PREFIX "fencing-token", NULL, "A number that increases when a Lease gets a new holder.",
+     NUMBER},
+    {PREFIX "slot", NULL, "The index of the replica that a pod runs.", NUMBER},
+    {PREFIX "workload-uid", NULL, "The workload of a pod that a revision owns.", TEXT},
+    {PREFIX "idle-replicas", NULL, "The stored count of a workload that is scaled to zero.",
+     NUMBER},
+    {PREFIX "adopted", NULL, "Marks a pod that was running before its agent started.", FLAG},
+    {PREFIX "leased-name", NULL, "Marks a Pod that runs only under a lease on its name.", FLAG},
+    {PREFIX "written-by-tenant", NULL, "Marks an object whose writer was no cluster administrator.",
+     FLAG},
+    {PREFIX "granted-by-tenant", NULL, "Marks a binding whose writer was no cluster administrator.",
+     FLAG},
+    {PREFIX "written-by", NULL, "The users who have written a workload, Pod or binding.", TEXT},
+    {PREFIX "pending-owners", NULL, "The owners of a restored object that do not exist yet.", TEXT},
+    {PREFIX "delete-when-scaled", NULL, "Marks a PVC that a StatefulSet's scale-down may delete.",
+     TEXT},
+    {PREFIX "delete-when-scaled-version", NULL, "The version of the StatefulSet that marked a PVC.",
+     TEXT},
+    {PREFIX "compose-bind", NULL, "Marks a PVC that replaces a bind mount.", FLAG},
+    {PREFIX "compose-result", NULL, "The result of a Compose project's revision.", TEXT},
+    {PREFIX "compose-used-by", NULL, "The last revision that used a ConfigMap or Secret.", NUMBER},
+    {"compose.shoal.dev/directory", NULL, "Identifies the directory of a Compose project.", TEXT},
+    {"compose.shoal.dev/image-volume", NULL, "The service and path of a PVC for an image's VOLUME.",
+     TEXT},
+    {"restore.shoal.dev/backup", NULL, "The backup from which a PVC got its data.", TEXT},
+    {MODEL_ANNOTATION_ADOPTING, NULL, "Marks a PVC that waits to adopt a volume.", FLAG},
+    {MODEL_ANNOTATION_ATTACHED_NODE, NULL, "The node of a VolumeAttachment.", TEXT},
+    {MODEL_ANNOTATION_RELEASED, NULL, "The deleted PVC of a PersistentVolume.", TEXT},
+    {MODEL_ANNOTATION_PINNED_NODE, NULL, "A node that may have a PersistentVolume mounted.", TEXT},
+    {MODEL_LABEL_RUN, NULL, "The PipelineRun of a Job or pod.", LABEL},
+    {MODEL_LABEL_STEP, NULL, "The step of a Job or pod.", .fits = is_step_name,
+     .expected = "the name of a step", LABEL},
+    {MODEL_LABEL_SNAPSHOT_OF, NULL, "The PVC of which this one is a copy.", LABEL},
+    {MODEL_LABEL_RESTORE_OF, NULL, "The PVC that a temporary one restores.", LABEL},
+    {MODEL_LABEL_COMPOSE_PROJECT, NULL, "The Compose project of an object.", LABEL},
+    {MODEL_LABEL_COMPOSE_REVISION, NULL, "The number of a project's revision.", LABEL},
+    {MODEL_LABEL_COMPOSE_ONE_OFF, NULL, "Marks a pod that no Service selects.", LABEL},
+    {PREFIX "build", NULL, "Marks a pod that builds an image.", LABEL},
+    {PREFIX "fetch", NULL, "Marks a pod that downloads a source volume.", LABEL},
+    {.name = NULL},
+};
