@@ -211,10 +211,10 @@ static const struct spec_field mount[] = {
 };
 
 static const struct spec_field ingress[] = {
-    {IS("host", TEXT, REQUIRED)},
+    {IS("host", TEXT, REQUIRED), HONORED(NULL, "the host name that every node serves")},
     {IS("issuer", TEXT, 0), HONORED(NULL, "the ACMEIssuer of the certificate")},
     {IS("path", TEXT, 0), HONORED(NULL, "a path prefix; the default is `/`")},
-    {IS("port", INTEGER, 0), HONORED(NULL, "optional if the service declares one port")},
+    {IS("port", INTEGER, 0), HONORED(NULL, "the container's port; optional if the service declares only one")},
     {IS("tls", BOOLEAN, OPT_OUT), HONORED(NULL, "`false` serves plain HTTP")},
     {IS("tls_secret", TEXT, 0), HONORED(NULL, "an existing Secret with the certificate")},
     {.name = NULL},
@@ -222,9 +222,9 @@ static const struct spec_field ingress[] = {
 
 static const struct spec_field extension[] = {
     {MAP("ingress", ingress, SINGLE), .short_key = "host", .identify = identify_route,
-     HONORED(ports_ingress, "Ingresses")},
+     HONORED(ports_ingress, "one HTTP route or a list, which become Ingresses")},
     {IS("schedule", TEXT, 0), HONORED(NULL, "a CronJob with this cron schedule")},
-    {IS("time_zone", TEXT, 0), HONORED(NULL, "of the schedule; the default is UTC")},
+    {IS("time_zone", TEXT, 0), HONORED(NULL, "the time zone of the schedule; the default is UTC")},
     {.name = NULL},
 };
 
