@@ -10,8 +10,6 @@ theme:
     - {media: '(prefers-color-scheme: light)', scheme: default, primary: teal, toggle: {icon: material/weather-night, name: Dark mode}}
     - {media: '(prefers-color-scheme: dark)', scheme: slate, primary: teal, toggle: {icon: material/weather-sunny, name: Light mode}}
 extra_css: [site/style.css]
-plugins:
-  - search: {separator: '[\s\-/]+'} # Finds an annotation without its prefix.
 markdown_extensions:
   - sane_lists
   - pymdownx.highlight

@@ -67,15 +67,16 @@ END_TEST
 
 /* ---- The page of annotations */
 
+/* The names that users set are headings, which the site's search ranks first. */
 static void write_name(const struct model_own_name *known, struct buf *page)
 {
-    buf_printf(page, "| `%s`%s | %s", known->name, known->is_label ? " (label)" : "",
-               known->description);
+    buf_printf(page, known->level != NULL ? "\n### `%s`%s\n\n%s" : "- `%s`%s: %s", known->name,
+               known->is_label ? " (label)" : "", known->description);
     if (known->level != NULL && known->choices[0] != NULL)
         buf_printf(page, " Must be `\"%s\"` or `\"%s\"`.", known->choices[0], known->choices[1]);
     else if (known->level != NULL && known->expected != NULL)
         buf_printf(page, " Must be %s.", known->expected);
-    buf_append_text(page, " |\n");
+    buf_append_text(page, "\n");
 }
 
 START_TEST(the_page_of_annotations_is_current)
@@ -87,10 +88,11 @@ START_TEST(the_page_of_annotations_is_current)
                            "An unknown name, or one in the wrong place, causes a warning.\n"
                            "See also the [annotations of ingress-nginx](ingress.md).\n");
     for (const struct model_own_name *known = model_own_names; known->name != NULL; known++) {
-        if (known == model_own_names || known->level != known[-1].level)
-            buf_printf(&page, "\n## %s %s\n\n| Name | Meaning |\n|---|---|\n",
-                       known->level != NULL ? "On" : "Set by",
-                       known->level != NULL ? known->level->place : "Shoal");
+        const bool is_first = known == model_own_names || known->level != known[-1].level;
+        if (is_first && known->level != NULL)
+            buf_printf(&page, "\n## On %s\n", known->level->place);
+        else if (is_first)
+            buf_append_text(&page, "\n## Set by Shoal\n\n");
         write_name(known, &page);
     }
     expect_page(REFERENCE "/annotations.md", &page);
