@@ -9,14 +9,23 @@
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
+#include "output/output.h"
 
 /* Leaves room for a build with debug information. */
 #define REMOTE_BINARY_BYTES_MAX ((size_t)512 << 20)
 
 /* See elf(5). macOS has no header for these. */
-#define ELF_MAGIC               "\177ELF"
-#define ELF_HEADER_BYTES        64
-#define ELF_ARCHITECTURE_OFFSET 18
+#define ELF_MAGIC                 "\177ELF"
+#define ELF_HEADER_BYTES          64
+#define ELF_ARCHITECTURE_OFFSET   18
+#define ELF_SEGMENTS_OFFSET       32
+#define ELF_SEGMENTS_COUNT_OFFSET 56
+#define ELF_SEGMENT_BYTES         56
+#define ELF_SEGMENT_INTERPRETER   3
+
+#define STATIC_BUILD_ADVICE                                                                        \
+    "build a static one with `meson setup build-static -Dstatic_exe=true --buildtype=release && "  \
+    "ninja -C build-static src/cmd/shoal`"
 
 /* ---- Decisions */
 
@@ -37,14 +46,34 @@ static const struct host_system *find_system(const char *name)
     return NULL;
 }
 
+static uint64_t elf_number(const uint8_t *field, size_t size_bytes)
+{
+    uint64_t number = 0;
+    while (size_bytes > 0)
+        number = number << 8 | field[--size_bytes];
+    return number;
+}
+
 bool remote_binary_fits(struct bytes binary, const char *system)
 {
     const struct host_system *found = find_system(system);
     if (found == NULL || binary.size_bytes < ELF_HEADER_BYTES ||
         !bytes_have_prefix(binary, ELF_MAGIC))
         return false;
-    const uint8_t *field = binary.data + ELF_ARCHITECTURE_OFFSET;
-    return (field[0] | (unsigned)field[1] << 8) == found->elf_architecture;
+    return elf_number(binary.data + ELF_ARCHITECTURE_OFFSET, 2) == found->elf_architecture;
+}
+
+bool remote_binary_is_dynamic(struct bytes binary)
+{
+    if (binary.size_bytes < ELF_HEADER_BYTES)
+        return false;
+    uint64_t offset = elf_number(binary.data + ELF_SEGMENTS_OFFSET, 8);
+    uint64_t count = elf_number(binary.data + ELF_SEGMENTS_COUNT_OFFSET, 2);
+    for (; count > 0 && offset <= binary.size_bytes - ELF_SEGMENT_BYTES;
+         count--, offset += ELF_SEGMENT_BYTES)
+        if (elf_number(binary.data + offset, 4) == ELF_SEGMENT_INTERPRETER)
+            return true;
+    return false;
 }
 
 static bool parse_release(const char *text, unsigned long ret_parts[static 3])
@@ -89,13 +118,17 @@ static int read_binary(const struct ssh *ssh, struct buf *binary, struct error *
     size_t count = cli_values_count(ssh->arguments, "binary");
     const char *own_path = ssh->cli->program->agent_binary;
     const struct host_system *system = find_system(ssh->system);
-    if (count == 0 && own_path == NULL && system != NULL)
+    if (system == NULL)
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "the host runs %s, but a node needs 64-bit Linux on x86-64 or ARM64",
+                         ssh->system);
+    if (count == 0 && own_path == NULL)
         return error_set(error, ERROR_UNSUPPORTED,
                          "this binary has only the client; download the one for the host with the "
                          "release's `install.sh --arch %s --dir %s`, and pass --binary %s/shoal",
                          system->architecture, system->architecture, system->architecture);
     /* Falling back to this binary could install another version than the user named. */
-    for (size_t i = 0; system != NULL && i < (count > 0 ? count : 1); i++) {
+    for (size_t i = 0; i < (count > 0 ? count : 1); i++) {
         const char *path = count > 0 ? cli_value_at(ssh->arguments, "binary", i) : own_path;
         buf_clear(binary);
         if (file_read(AT_FDCWD, path, 0, REMOTE_BINARY_BYTES_MAX, binary, error) < 0)
@@ -103,10 +136,11 @@ static int read_binary(const struct ssh *ssh, struct buf *binary, struct error *
         if (remote_binary_fits((struct bytes){binary->data, binary->size_bytes}, ssh->system))
             return 0;
     }
-    return error_set(error, ERROR_UNSUPPORTED,
-                     "the host runs %s, which the binary is not built for; pass the release for "
-                     "Linux on x86-64 or ARM64 that fits it with --binary FILE",
-                     ssh->system);
+    return error_set(
+        error, ERROR_UNSUPPORTED,
+        "the host runs %s, which the binary is not built for; build Shoal on such a "
+        "machine or with `scripts/package %s`, and pass that binary with --binary FILE",
+        ssh->system, system->architecture);
 }
 
 static int check_versions(const json_t *view, const char *binary, struct error *error)
@@ -119,9 +153,25 @@ static int check_versions(const json_t *view, const char *binary, struct error *
     return 0;
 }
 
+/* A dynamically linked binary works only where the libraries of its build are installed. */
+static int try_upload(struct ssh *ssh, bool is_dynamic, const json_t *view, struct error *error)
+{
+    buf_auto_t version = BUF_INIT;
+    if (ssh_run(ssh, REMOTE_UPLOAD " --version", (struct bytes){.data = NULL}, &version, error) < 0)
+        return is_dynamic && error->code == ERROR_IO
+                   ? error_set(error, ERROR_UNSUPPORTED,
+                               "the binary is dynamically linked, and does not run with the host's "
+                               "libraries; " STATIC_BUILD_ADVICE)
+                   : error_prefix(error, "cannot run " REMOTE_UPLOAD);
+    if (is_dynamic)
+        output_warning(ssh->cli, "the binary is dynamically linked, so a change of the host's "
+                                 "libraries can break the node; " STATIC_BUILD_ADVICE);
+    return check_versions(view, buf_text(&version), error);
+}
+
 int remote_upload(struct ssh *ssh, const json_t *view, struct error *error)
 {
-    struct buf binary, script = BUF_INIT, version = BUF_INIT;
+    struct buf binary, script = BUF_INIT, out = BUF_INIT;
     uint8_t digest[crypto_hash_sha256_BYTES];
     char hex[2 * sizeof(digest) + 1] = "";
     if (ssh_test(ssh, "[ -e /usr/bin/shoal ] && [ -e /lib/systemd/system/shoal.service ]"))
@@ -135,18 +185,19 @@ int remote_upload(struct ssh *ssh, const json_t *view, struct error *error)
         hex_encode(digest, sizeof(digest), hex);
         buf_printf(&script,
                    "set -e; f=" REMOTE_UPLOAD "; mkdir -p ${f%%/*}; rm -f $f; cat >$f; "
-                   "echo \"%s  $f\" | sha256sum -c >/dev/null; chmod 755 $f; $f --version",
+                   "echo \"%s  $f\" | sha256sum -c >/dev/null; chmod 755 $f",
                    hex);
         result = ssh_run(ssh, buf_text(&script), (struct bytes){binary.data, binary.size_bytes},
-                         &version, error);
-        result = result < 0 ? error_prefix(error, "cannot copy and run " REMOTE_UPLOAD)
-                            : check_versions(view, buf_text(&version), error);
+                         &out, error);
+        result = result < 0 ? error_prefix(error, "cannot copy the binary to " REMOTE_UPLOAD)
+                            : try_upload(ssh, remote_binary_is_dynamic(bytes_of_buf(&binary)), view,
+                                         error);
         if (result < 0)
             remote_remove_upload(ssh);
     }
     buf_fini(&binary);
     buf_fini(&script);
-    buf_fini(&version);
+    buf_fini(&out);
     return result;
 }
 

@@ -20,6 +20,8 @@
 
 /* Returns true if an ELF executable runs on `system`, which is the output of `uname -sm`. */
 bool remote_binary_fits(struct bytes binary, const char *system);
+/* Returns true if a 64-bit ELF executable needs a dynamic loader. */
+bool remote_binary_is_dynamic(struct bytes binary);
 /* Fails with ERROR_CONFLICT unless a binary may run next to, or replace, an agent: it must not be
  * older, or skip a minor release (docs/reference/compatibility.md). Each string contains a version,
  * as in "shoal 0.2.1". */

@@ -295,6 +295,18 @@ START_TEST(test_upgrade_versions)
 }
 END_TEST
 
+START_TEST(test_dynamic_binaries)
+{
+    uint8_t file[176] = {[32] = 64, [56] = 2, [120] = 3};
+    ck_assert(remote_binary_is_dynamic((struct bytes){file, sizeof(file)}));
+    ck_assert(!remote_binary_is_dynamic((struct bytes){file, sizeof(file) - 1}));
+    file[120] = 2; /* A static PIE has a dynamic section, but no interpreter. */
+    ck_assert(!remote_binary_is_dynamic((struct bytes){file, sizeof(file)}));
+    memset(file + 32, 0xff, 8);
+    ck_assert(!remote_binary_is_dynamic((struct bytes){file, sizeof(file)}));
+}
+END_TEST
+
 START_TEST(test_binary_architectures)
 {
     uint8_t header[64] = {0x7f, 'E', 'L', 'F', [18] = 183};
@@ -353,6 +365,7 @@ int main(void)
     ADD(test_ports_of_services, service_ports);
     ADD(test_upgrade_versions, upgrades);
     tcase_add_test(tcase, test_binary_architectures);
+    tcase_add_test(tcase, test_dynamic_binaries);
     tcase_add_test(tcase, test_order_of_names);
     tcase_add_test(tcase, test_ssh_words);
     tcase_add_test(tcase, test_ages);
