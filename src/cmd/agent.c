@@ -9,6 +9,8 @@
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
 #include "registry/registry.h"
+#include "transport/net.h"
+#include "transport/resolve.h"
 
 #define LOG_RETENTION_DEFAULT "7d"
 #define LOG_BUDGET_DEFAULT    "1Gi"
@@ -125,6 +127,20 @@ const struct cli_option agent_command_options[] = {
     {.name = NULL},
 };
 
+/* k3s takes the URL of the API. */
+static int check_join_address(const char *text, struct error *error)
+{
+    const char *host = strstr(text, "://");
+    if (host == NULL)
+        return net_resolve_check(text, error) < 0 ? error_prefix(error, "--join") : 0;
+    host += strlen("://");
+    const size_t length = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":/");
+    return error_set(error, ERROR_INVALID,
+                     "--join takes a node's address, not a URL, because nodes join at port %d and "
+                     "not through the API; use --join %.*s",
+                     NET_PORT_DEFAULT, (int)length, host);
+}
+
 /* Splits the comma-separated `list` in place into `agent->join`. `list` must stay allocated. */
 static int add_join(struct agent_options *agent, char *list, struct error *error)
 {
@@ -134,6 +150,8 @@ static int add_join(struct agent_options *agent, char *list, struct error *error
         if (agent->join_count == AGENT_JOIN_MAX)
             return error_set(error, ERROR_LIMIT, "--join takes at most %d addresses",
                              AGENT_JOIN_MAX);
+        if (check_join_address(host, error) < 0)
+            return -1;
         agent->join[agent->join_count++] = host;
     }
     return 0;
@@ -212,6 +230,16 @@ static int add_each(const struct cli_arguments *arguments, const char *name, siz
             return -1;
     }
     return 0;
+}
+
+int agent_check_join(const struct cli_arguments *arguments, struct error *error)
+{
+    struct agent_options agent = {.join_count = 0};
+    struct pieces pieces = {.count = 0};
+    int result = add_each(arguments, "join", AGENT_JOIN_MAX, add_join, &agent, &pieces, error);
+    for (size_t i = 0; i < pieces.count; i++)
+        mem_free(pieces.texts[i]);
+    return result;
 }
 
 static enum core_profile profile_of(const char *name)
@@ -384,7 +412,8 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         (void)error_set(&error, ERROR_DENIED,
                         "the agent must run as root to create namespaces, mounts and cgroups");
         code = cli_fail(cli, &error);
-    } else if (code == CLI_OK && agent_run(&agent, &error) < 0) {
+    } else if (code == CLI_OK &&
+               (capabilities_check(&error) < 0 || agent_run(&agent, &error) < 0)) {
         (void)fputs(agent_error_prefix(), stderr);
         code = cli_fail(cli, &error);
     }

@@ -19,6 +19,13 @@ int doctor_check_gpu(struct cli *cli, const struct cli_arguments *arguments);
 /* Parses the value of a port option, in which "none" is 0. Does nothing if `text` is NULL. */
 int agent_parse_port(const char *option, const char *text, uint16_t *ret_port, struct error *error);
 
+/* Fails if a value of --join is malformed. */
+int agent_check_join(const struct cli_arguments *arguments, struct error *error);
+
+/* Fails with ERROR_DENIED, and names the fix, if this process lacks a capability that every agent
+ * needs. */
+int capabilities_check(struct error *error);
+
 /* Returns a connection to the local agent's socket in `run_dir`, or -1. The caller closes it. */
 int agent_connect(const char *run_dir);
 /* Returns true if a local agent accepts connections on its socket in `run_dir`. */

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
+#include <sys/statvfs.h>
 #include <sys/timex.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
@@ -27,6 +28,8 @@
 #define KERNEL_MAJOR_MIN 5
 #define KERNEL_MINOR_MIN 10
 #define NFS_MAGIC        0x6969
+
+#define PRIVILEGED_ADVICE "if this is a container, start it with --privileged"
 
 enum finding {
     FINDING_OK,
@@ -93,6 +96,11 @@ static enum finding check_cgroups(struct report *report)
         return FINDING_FAILURE;
     }
     bool v2 = status.f_type == CGROUP2_SUPER_MAGIC;
+    if (v2 && (status.f_flags & ST_RDONLY) != 0) {
+        buf_append_text(&report->text, "/sys/fs/cgroup is read-only");
+        buf_append_text(&report->advice, PRIVILEGED_ADVICE);
+        return FINDING_FAILURE;
+    }
     for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++)
         if (!has_controller(v2 ? "/sys/fs/cgroup/cgroup.controllers" : "/proc/cgroups", needed[i],
                             !v2))
@@ -106,14 +114,19 @@ static enum finding check_cgroups(struct report *report)
     return good ? FINDING_OK : FINDING_FAILURE;
 }
 
-/* Adds advice on loading kernel modules, which a kernel upgrade may have removed. */
-static void advise_modules(struct report *report, const char *names)
+/* Adds advice on loading kernel modules, which a kernel upgrade may have removed. A container has
+ * none, and its seccomp or AppArmor profile can deny what its capabilities allow. */
+static void advise_modules(struct report *report, bool is_denied, const char *names)
 {
     struct utsname name;
     char path[PATH_MAX];
     (void)uname(&name);
     (void)snprintf(path, sizeof(path), "/lib/modules/%s", name.release);
-    if (access(path, F_OK) == 0)
+    if (is_denied)
+        buf_append_text(&report->advice, PRIVILEGED_ADVICE);
+    else if (access("/lib/modules", F_OK) < 0)
+        buf_printf(&report->advice, "on the host, outside of any container: modprobe -a %s", names);
+    else if (access(path, F_OK) == 0)
         buf_printf(&report->advice, "modprobe -a %s", names);
     else
         buf_printf(&report->advice, "reboot: %s is missing, probably after a kernel upgrade", path);
@@ -124,10 +137,10 @@ static void advise_modules(struct report *report, const char *names)
 static enum finding check_overlay(struct report *report)
 {
     int failure = mount("overlay", "/", "overlay", MS_RDONLY, "lowerdir=/nowhere") < 0 ? errno : 0;
-    bool known = failure != ENODEV && failure != EPERM;
+    bool known = failure != ENODEV && failure != EPERM && failure != EACCES;
     buf_append_text(&report->text, known ? "supported" : strerror(failure));
     if (!known)
-        advise_modules(report, "overlay");
+        advise_modules(report, failure != ENODEV, "overlay");
     return known ? FINDING_OK : FINDING_FAILURE;
 }
 
@@ -184,7 +197,8 @@ static enum finding check_network(struct report *report)
     if (status == 0)
         return check_address(report);
     buf_printf(&report->text, "%s", message);
-    advise_modules(report, "bridge veth nf_tables nft_chain_nat nft_nat nft_masq nft_ct");
+    advise_modules(report, strstr(message, strerror(EPERM)) != NULL,
+                   "bridge veth nf_tables nft_chain_nat nft_nat nft_masq nft_ct");
     return FINDING_FAILURE;
 }
 
@@ -297,6 +311,8 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
     }
     if (cli_flag(arguments, "gpu", false))
         return doctor_check_gpu(cli, arguments);
+    if (capabilities_check(&error) < 0)
+        return cli_fail(cli, &error);
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
         struct report report = {.text = BUF_INIT, .advice = BUF_INIT};
         buf_auto_t line = BUF_INIT;

@@ -159,6 +159,8 @@ static int run_install(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct installation installation;
+    if (agent_check_join(arguments, &error) < 0)
+        return cli_usage_error(cli, arguments, "%s", error.message);
     if (geteuid() != 0) {
         (void)error_set(&error, ERROR_DENIED,
                         "installing the service requires root: sudo ./shoal install");

@@ -19,6 +19,7 @@ doctor_gpu_script = custom_target('doctor_gpu_script.h', input: 'doctor_gpu.py',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'doctor_gpu_script'])
 cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'agent.c',
+    'capabilities.c',
     'doctor.c',
     'doctor_gpu.c',
     'firewall_firewalld.c',

@@ -54,19 +54,36 @@ static void on_message(void *context, const struct net_origin *from, struct byte
     wire_arena_fini(&arena);
 }
 
+/* A server of another protocol closes the connection, just as a node does that rejects a token. */
+static struct error explain_port(const struct address *address, struct error failure)
+{
+    char ip[ADDRESS_TEXT_BYTES_MAX];
+    if (address->port == AGENT_API_PORT_DEFAULT)
+        (void)error_set(&failure, failure.code,
+                        "cannot join at port %d, which is normally the API's; nodes join at port "
+                        "%d, so use --join %s",
+                        AGENT_API_PORT_DEFAULT, NET_PORT_DEFAULT,
+                        address_format_ip(address->ip, ip));
+    else if (address->port != NET_PORT_DEFAULT)
+        (void)error_prefix(&failure,
+                           "check that %u is the port of that node's --listen (default: %d)",
+                           address->port, NET_PORT_DEFAULT);
+    return failure;
+}
+
 static void on_failed(void *context, uint64_t to_id, const struct address *address,
-                      const struct error *error)
+                      const struct error *cause)
 {
     struct join *join = context;
+    const struct error error = explain_port(address, *cause);
     (void)to_id;
-    (void)address;
-    if (strcmp(join->last_logged, error->message) != 0) {
-        agent_warn("joining: %s", error->message);
-        (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error->message);
+    if (strcmp(join->last_logged, error.message) != 0) {
+        agent_warn("joining: %s", error.message);
+        (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error.message);
     }
     unsigned rejections_max = join->agent->keys->has_keys ? 1 : REJECTIONS_MAX;
-    if (error->code == ERROR_DENIED && ++join->rejections_count >= rejections_max) {
-        join->rejection = *error;
+    if (error.code == ERROR_DENIED && ++join->rejections_count >= rejections_max) {
+        join->rejection = error;
         uv_stop(join->agent->loop);
     }
 }

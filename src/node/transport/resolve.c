@@ -163,6 +163,14 @@ static int parse_host(struct net_resolve *resolve, const char *text, uint16_t po
     return 0;
 }
 
+int net_resolve_check(const char *text, struct error *error)
+{
+    struct net_resolve resolve;
+    return address_parse(text, 1, &resolve.addresses[0], &ERROR_INIT) == 0
+               ? 0
+               : parse_host(&resolve, text, 1, error);
+}
+
 struct net_resolve *net_resolve(uv_loop_t *loop, const char *text, uint16_t port_default,
                                 net_resolve_callback callback, void *context)
 {

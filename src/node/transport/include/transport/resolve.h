@@ -20,6 +20,8 @@ struct net_resolve;
 typedef void (*net_resolve_callback)(void *context, const struct address *addresses,
                                      size_t addresses_count, const struct error *error);
 
+/* Fails with ERROR_INVALID if `text` has none of the forms above. */
+int net_resolve_check(const char *text, struct error *error);
 /* Starts a lookup. The result can be passed to `net_resolve_cancel`, and is freed after the
  * callback. Never returns NULL: invalid input is also reported through the callback. */
 struct net_resolve *net_resolve(uv_loop_t *loop, const char *text, uint16_t port_default,
