@@ -206,6 +206,17 @@ static void open_devices(struct podspec *podspec, struct runtime_container *cont
     container->host_devices = devices;
 }
 
+static void await_ports(const struct podspec *podspec, struct runtime_container *container)
+{
+    const char *ports = annotation_of(podspec, MODEL_ANNOTATION_AWAIT_PORTS);
+    if (ports[0] != '\0' && container->readiness_probe.action.kind == RUNTIME_ACTION_NONE &&
+        container->startup_probe.action.kind == RUNTIME_ACTION_NONE)
+        container->startup_probe =
+            (struct runtime_probe){.action = {.kind = RUNTIME_ACTION_LISTEN, .path = ports},
+                                   .period_ms = PERIOD_MS_MIN,
+                                   .failure_threshold = INT32_MAX};
+}
+
 int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
                            struct error *error)
 {
@@ -215,6 +226,7 @@ int compose_settings_apply(struct podspec *podspec, const struct compose_task *t
     if (is_enabled(podspec, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK) && check->command.count > 0 &&
         container->readiness_probe.action.kind == RUNTIME_ACTION_NONE)
         container->readiness_probe = probe_of(check);
+    await_ports(podspec, container);
     if (request_copies(podspec, task->data_dir, container, error) < 0)
         return -1;
     if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) &&

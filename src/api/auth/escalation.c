@@ -246,6 +246,7 @@ static bool changes_node_annotations(struct bytes before, struct bytes after)
                                        MODEL_ANNOTATION_EXPAND_TEMPLATES,
                                        MODEL_ANNOTATION_HOSTNAME_TEMPLATE,
                                        MODEL_ANNOTATION_MAY_COMPLETE,
+                                       MODEL_ANNOTATION_AWAIT_PORTS,
                                        MODEL_ANNOTATION_IMAGE_HEALTH_CHECK};
     before = slice_member(slice_from_member(before, "metadata"), "annotations");
     after = slice_member(slice_from_member(after, "metadata"), "annotations");

@@ -87,6 +87,7 @@ static json_t *pod_of(const struct up *up, const struct compose_service *service
     (void)json_object_del(field_at(pod, "metadata.annotations"),
                           MODEL_ANNOTATION_IMAGE_HEALTH_CHECK);
     (void)json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_MAY_COMPLETE);
+    (void)json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_AWAIT_PORTS);
     (void)json_object_del(spec, "topologySpreadConstraints");
     (void)json_object_del(field_at(spec, "affinity"), "podAntiAffinity");
     /* The service's name must lead to the service, as in `run db psql -h db`. */

@@ -28,11 +28,13 @@ struct up_service {
     /* What the last poll found. */
     bool has_started;
     int64_t restarts_count;
-    uint64_t ready_since_ms; /* 0 while it is not ready. */
-    uint64_t troubled_ms;    /* When a pod last had a problem. */
-    struct buf problem;      /* Why it does not make progress; empty if it does. */
-    struct buf activity;     /* What it is doing, for when it has no problem. */
-    struct buf crashed_pod;  /* A pod whose log may explain the problem; may be empty. */
+    uint64_t ready_since_ms;  /* 0 while it is not ready. */
+    uint64_t troubled_ms;     /* When a pod last had a problem. */
+    uint64_t closed_since_ms; /* 0 unless a new pod has yet to open its port. */
+    size_t healthy_count;   /* Of the new pods. Each one that becomes healthy restarts that wait. */
+    struct buf problem;     /* Why it does not make progress; empty if it does. */
+    struct buf activity;    /* What it is doing, for when it has no problem. */
+    struct buf crashed_pod; /* A pod whose log may explain the problem; may be empty. */
 };
 
 struct up {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/port_list.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
@@ -13,11 +14,15 @@
 #define SETTLE_MS ((uint64_t)COMPOSE_SETTLE_S * 1000)
 /* A pod that gets further only for a moment between two failures has not recovered. */
 #define RECOVERY_MS 10000
-/* How long a ready container may take to open the port of its URL. */
+/* How long a container may take to open the port of its URL. */
 #define LISTEN_MS 60000
 #define LOG_QUERY "/log?tailLines=10&limitBytes=8192"
 /* Includes the pods that were deleted when the change was reverted. */
 #define LOG_HINT " --since 1h"
+
+#define LISTEN_ADVICE                                                                              \
+    "check the port and that the server listens on 0.0.0.0, or add a healthcheck if it starts "    \
+    "slowly"
 
 /* The state of the pods of a service, without those that are being replaced. */
 struct census {
@@ -181,13 +186,29 @@ static bool is_listening(const struct up *up, struct up_service *service, const 
     if (port == 0)
         return true;
     buf_clear(&service->activity);
-    buf_printf(&service->activity,
-               "nothing listens on port %u of the container; check the port and that the server "
-               "listens on 0.0.0.0, or add a healthcheck if it starts slowly",
+    buf_printf(&service->activity, "nothing listens on port %u of the container; " LISTEN_ADVICE,
                port);
     if (client_now_ms(up->project.client) - service->ready_since_ms >= LISTEN_MS)
         service->stage = UP_FAILED;
     return false;
+}
+
+/* Returns true if a new pod has been unready for too long because of MODEL_ANNOTATION_AWAIT_PORTS.
+ */
+static bool stays_closed(struct up_service *service, const struct census *census, uint64_t now_ms)
+{
+    const char *message = strstr(pod_state_message(census->unready), PORT_LIST_CLOSED);
+    if (message == NULL) {
+        service->closed_since_ms = 0;
+        return false;
+    }
+    if (service->closed_since_ms == 0 || census->healthy_count > service->healthy_count)
+        service->closed_since_ms = now_ms;
+    service->healthy_count = census->healthy_count;
+    buf_clear(&service->activity);
+    output_plain(&service->activity, message);
+    buf_append_text(&service->activity, "; " LISTEN_ADVICE);
+    return now_ms - service->closed_since_ms >= LISTEN_MS;
 }
 
 static void update_stage(const struct up *up, struct up_service *service, const json_t *pods,
@@ -208,7 +229,8 @@ static void update_stage(const struct up *up, struct up_service *service, const 
         (field_number(service->live, "spec.minReadySeconds", 0) >= COMPOSE_SETTLE_S &&
          !census->has_terminating) ||
         now_ms - service->ready_since_ms >= SETTLE_MS;
-    if (has_stopped_serving(service, census) || has_failed(service)) {
+    if (has_stopped_serving(service, census) || has_failed(service) ||
+        stays_closed(service, census, now_ms)) {
         service->stage = UP_FAILED;
     } else if (is_complete ||
                (runs && (is_undisturbed || has_settled) && is_listening(up, service, pods))) {
@@ -282,7 +304,7 @@ void up_explain(const struct up *up, const struct up_service *service)
     const char *pod = buf_text(&service->crashed_pod);
     buf_auto_t reason = BUF_INIT;
     buf_append_text(&reason, buf_text(&service->problem));
-    if (reason.size_bytes == 0)
+    if (reason.size_bytes == 0 && service->closed_since_ms == 0)
         query_why(project, workload, &reason);
     if (reason.size_bytes == 0)
         buf_append_text(&reason, buf_text(&service->activity));

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/port_list.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
@@ -124,6 +125,14 @@ static bool is_hostname_template(const char *text)
     model_template_expand(text, &task, &name);
     return name.size_bytes > 0 && name.size_bytes <= HOSTNAME_CHARS_MAX &&
            strspn(buf_text(&name), HOSTNAME_CHARS) == name.size_bytes;
+}
+
+static bool is_port_list(const char *value)
+{
+    while (port_list_next(&value) != 0)
+        if (*value == '\0')
+            return true;
+    return false;
 }
 
 static bool is_ulimits(const char *text)
@@ -264,6 +273,9 @@ const struct model_own_name model_own_names[] = {
      .expected = "a list of NAME=SOFT:HARD, such as \"nofile=1024:4096,memlock=-1:-1\""},
     {MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, &pods,
      "Uses the image's HEALTHCHECK if there is no readiness probe.", FLAG},
+    {MODEL_ANNOTATION_AWAIT_PORTS, &pods,
+     "Without a health check, a new pod is not Ready until it listens on one of these TCP ports.",
+     .fits = is_port_list, .expected = "a list of ports, such as \"80,443\""},
     {MODEL_ANNOTATION_MAY_COMPLETE, &pods, "Does not restart a Deployment's pod that exits with 0.",
      FLAG},
     {MODEL_ANNOTATION_EXPAND_TEMPLATES, &pods,

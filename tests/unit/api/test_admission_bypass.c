@@ -491,13 +491,10 @@ END_TEST
 
 /* A node reads these from the Pod object when it starts the pod, or takes a snapshot. */
 static const char *const node_annotations[] = {
-    "'shoal.dev/user':'main=root'",
-    "'shoal.dev/files':'{\\'to\\':\\'out\\'}'",
-    "'shoal.dev/seed-volumes':'v'",
-    "'shoal.dev/image-health-check':'true'",
-    "'shoal.dev/snapshot-hook-timeout':'9m'",
-    "'shoal.dev/ulimits':'core=1:1'",
-    "'shoal.dev/copy-files':'{}'",
+    "'shoal.dev/user':'main=root'",   "'shoal.dev/files':'{\\'to\\':\\'out\\'}'",
+    "'shoal.dev/seed-volumes':'v'",   "'shoal.dev/image-health-check':'true'",
+    "'shoal.dev/await-ports':'80'",   "'shoal.dev/snapshot-hook-timeout':'9m'",
+    "'shoal.dev/ulimits':'core=1:1'", "'shoal.dev/copy-files':'{}'",
 };
 #define NODE_ANNOTATIONS_COUNT ((int)(sizeof(node_annotations) / sizeof(node_annotations[0])))
 

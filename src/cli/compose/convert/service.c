@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "base/port_list.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/object/revision.h"
@@ -177,6 +178,30 @@ static void choose_restarts(struct service *service, const struct model_path *pa
         source_note(service->source, at, "a server is restarted whenever it fails");
 }
 
+/* Keeps the old pod until the new one listens. Files often publish ports that are rarely open,
+ * such as a debugger's, so any one will do unless there is a route. Beside a UDP port, all TCP
+ * ports may be of that kind. */
+static void await_endpoints(struct service *service)
+{
+    const json_t *check = json_object_get(service->model, "healthcheck");
+    buf_auto_t routed = BUF_INIT, published = BUF_INIT;
+    bool is_all_tcp = true;
+    if (has_key(check, "disable") || json_array_size(json_object_get(check, "test")) > 0)
+        return;
+    JSON_ARRAY_FOREACH (port, json_object_get(service->model, "ports"))
+        is_all_tcp &= text_is(port, "protocol", "tcp");
+    for (size_t i = 0; i < service->result->endpoints_count; i++) {
+        const struct compose_endpoint *endpoint = &service->result->endpoints[i];
+        struct buf *list = endpoint->host != NULL ? &routed : &published;
+        /* Another host name for the same port must not change the pod template. */
+        if (!port_list_has(buf_text(list), endpoint->container_port))
+            buf_printf(list, "%s%u", list->size_bytes > 0 ? "," : "", endpoint->container_port);
+    }
+    if (routed.size_bytes > 0 || (published.size_bytes > 0 && is_all_tcp))
+        put(service->pod_annotations, MODEL_ANNOTATION_AWAIT_PORTS,
+            json_string(buf_text(routed.size_bytes > 0 ? &routed : &published)));
+}
+
 static void finish_server(struct service *service, const struct model_path *path)
 {
     choose_restarts(service, path);
@@ -195,6 +220,7 @@ static void finish_server(struct service *service, const struct model_path *path
         /* Without a check, a container that exits at once is ready long enough to replace a pod. */
         if (!has_key(service->container, "readinessProbe"))
             (void)put_default(service->workload, "minReadySeconds", json_integer(COMPOSE_SETTLE_S));
+        await_endpoints(service);
         return;
     }
     /* Compose stops the old container first. Two databases on one directory would corrupt it. */

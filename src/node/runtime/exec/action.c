@@ -5,9 +5,11 @@
 #include "action_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/port_list.h"
 #include "base/utf8.h"
 #include "os/file.h"
 #include "policy/telling_line.h"
+#include "runtime/listening.h"
 #include "shim/protocol.h"
 
 static struct runtime *runtime_of(const struct action_run *run)
@@ -76,6 +78,22 @@ static void on_deadline(void *user)
     action_finish(run, false, message);
 }
 
+static void check_listening(void *user)
+{
+    struct action_run *run = user;
+    struct listening_ports ports;
+    buf_auto_t message = BUF_INIT;
+    const char *list = run->action->path;
+    bool passes = !listening_ports_read(runtime_of(run), run->container->pod->spec.id, &ports);
+    for (uint16_t port; !passes && (port = port_list_next(&list)) != 0;)
+        passes = listening_ports_has(&ports, port);
+    if (!passes) {
+        buf_printf(&message, PORT_LIST_CLOSED "%.60s", run->action->path);
+        listening_ports_describe(&ports, &message);
+    }
+    action_finish(run, passes, buf_text(&message));
+}
+
 static struct action_run *new_run(struct managed_container *container, const char *what,
                                   const struct runtime_action *action, action_done_fn *done,
                                   void *user)
@@ -141,6 +159,10 @@ struct action_run *action_start(struct managed_container *container, const char 
     case RUNTIME_ACTION_TCP:
     case RUNTIME_ACTION_GRPC:
         socket_start(run);
+        break;
+    case RUNTIME_ACTION_LISTEN: /* Deferred, because `done` must not run inside this call. */
+        run->deadline.expired = check_listening;
+        deadline_set(&runtime->deadlines, &run->deadline, 0);
         break;
     case RUNTIME_ACTION_SLEEP:
         break;

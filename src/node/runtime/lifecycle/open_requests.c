@@ -1,6 +1,5 @@
 #include "lifecycle/open_requests.h"
 
-#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
@@ -9,17 +8,11 @@
 
 #include <linux/inet_diag.h>
 #include <linux/rtnetlink.h>
-#include <linux/sock_diag.h>
 
 #include "base/memory.h"
-#include "common/netns.h"
-#include "os/file.h"
+#include "common/socket_dump.h"
 #include "policy/connection_use.h"
 #include "runtime_internal.h"
-
-/* Limits the time on the event loop. A pod with more sockets counts as busy. */
-#define DIAG_SOCKETS_MAX 4096
-#define DIAG_PART_BYTES  32768
 
 /* The TCP states in which data may still be sent. */
 #define STATES_SENDING                                                                             \
@@ -52,7 +45,7 @@ struct socket_survey {
     const struct managed_pod *pod;
     uint8_t served_ports[65536 / 8]; /* A bit for each port. */
     struct tracked_connection *items;
-    size_t count, capacity, sockets_count;
+    size_t count, capacity;
 };
 
 static int compare_cookies(const void *a, const void *b)
@@ -93,8 +86,9 @@ static bool is_from_client(const struct socket_survey *survey, const struct inet
             memcmp(diag->id.idiag_src, diag->id.idiag_dst, sizeof(diag->id.idiag_src)) != 0);
 }
 
-static void note_socket(struct socket_survey *survey, struct nlmsghdr *header)
+static void note_socket(void *context, struct nlmsghdr *header)
 {
+    struct socket_survey *survey = context;
     const struct inet_diag_msg *diag = NLMSG_DATA(header);
     const struct open_requests *requests = survey->pod->open_requests;
     if (diag->idiag_state == TCP_LISTEN) {
@@ -114,46 +108,14 @@ static void note_socket(struct socket_survey *survey, struct nlmsghdr *header)
     }
 }
 
-/* Each read makes the kernel queue the next part of the dump, so it never blocks. */
-static int dump_sockets(struct socket_survey *survey, int fd, uint8_t family, uint32_t states,
-                        struct error *error)
-{
-    _Alignas(struct nlmsghdr) uint8_t part[DIAG_PART_BYTES];
-    const struct {
-        struct nlmsghdr header;
-        struct inet_diag_req_v2 body;
-    } request = {{sizeof(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_DUMP, 0, 0},
-                 {family, IPPROTO_TCP, 1 << (INET_DIAG_INFO - 1), .idiag_states = states}};
-    ssize_t size_bytes = send(fd, &request, sizeof(request), 0);
-    while (size_bytes > 0 && survey->sockets_count <= DIAG_SOCKETS_MAX &&
-           (size_bytes = recv(fd, part, sizeof(part), 0)) > 0) {
-        size_t rest_bytes = (size_t)size_bytes;
-        for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)part;
-             NLMSG_OK(header, rest_bytes); header = NLMSG_NEXT(header, rest_bytes)) {
-            if (header->nlmsg_type == NLMSG_DONE && *(int *)NLMSG_DATA(header) == 0)
-                return 0;
-            if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY)
-                return error_set(error, ERROR_UNSUPPORTED, "the kernel lacks the module tcp_diag");
-            survey->sockets_count++;
-            note_socket(survey, header);
-        }
-    }
-    return size_bytes > 0 ? 0 : error_set_errno(error, errno, "sock_diag");
-}
-
 static int survey_sockets(struct socket_survey *survey, struct error *error)
 {
     const struct managed_pod *pod = survey->pod;
-    fd_auto_t netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
-    fd_auto_t fd = netns_fd >= 0 ? netns_socket(netns_fd, AF_NETLINK, error) : -1;
     /* The listening sockets of the host belong to other programs too. A dump has them first. */
     const uint32_t states = STATES_SENDING | (pod->spec.host_network ? 0 : 1u << TCP_LISTEN);
     for (size_t i = 0; i < pod->spec.ports_count; i++)
         note_served_port(survey, pod->spec.ports[i].pod_port);
-    return fd < 0 || dump_sockets(survey, fd, AF_INET, states, error) < 0 ||
-                   dump_sockets(survey, fd, AF_INET6, states, error) < 0
-               ? -1
-               : 0;
+    return socket_dump(pod->pause_pid, pod->spec.id, states, note_socket, survey, error);
 }
 
 static void measure_requests(struct managed_pod *pod)
@@ -161,13 +123,15 @@ static void measure_requests(struct managed_pod *pod)
     struct open_requests *requests = pod->open_requests;
     struct socket_survey survey = {.pod = pod};
     struct error error = ERROR_INIT;
-    const bool has_failed = survey_sockets(&survey, &error) < 0;
+    const bool is_complete = survey_sockets(&survey, &error) == 0;
+    /* A pod with too many sockets counts as busy. */
+    const bool has_failed = !is_complete && (error.code != ERROR_LIMIT || error.errnum != 0);
     if (has_failed && !requests->has_failed) {
         (void)error_prefix(&error, "cannot see open requests, so waiting for the grace period");
         runtime_problem(pod->runtime, pod->spec.id, &error);
     }
     requests->has_failed = has_failed;
-    requests->are_finished = !has_failed && survey.sockets_count <= DIAG_SOCKETS_MAX;
+    requests->are_finished = is_complete;
     for (size_t i = 0; i < survey.count && requests->are_finished; i++)
         requests->are_finished = !connection_has_request(
             &survey.items[i].use, pod->spec.idle_connection_ms, requests->measured_ms);

@@ -52,6 +52,8 @@ static int validate_action(const struct runtime_action *action, const char *what
                 !podrules_is_header_value(action->headers[i].value))
                 return error_set(error, ERROR_INVALID, "%s has a malformed header", what);
         return 0;
+    case RUNTIME_ACTION_LISTEN:
+        return action->path != NULL ? 0 : error_set(error, ERROR_INVALID, "%s has no ports", what);
     case RUNTIME_ACTION_GRPC:
         if (!is_probe || action->port == 0)
             return error_set(error, ERROR_INVALID,

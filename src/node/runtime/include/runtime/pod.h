@@ -70,6 +70,8 @@ enum runtime_action_kind {
     RUNTIME_ACTION_TCP,   /* Succeeds if the connection is accepted. */
     RUNTIME_ACTION_SLEEP, /* Hooks only. Waits for `sleep_ms`. */
     RUNTIME_ACTION_GRPC,  /* Probes only. Succeeds if grpc.health.v1 reports SERVING. */
+    /* Succeeds if the pod listens on a port of the list in `path`, or if that cannot be known. */
+    RUNTIME_ACTION_LISTEN,
 };
 
 struct runtime_http_header {
