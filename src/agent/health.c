@@ -11,6 +11,7 @@
 #include "listeners/audit_log.h"
 #include "network/policies.h"
 #include "os/space.h"
+#include "pods/closed_ports.h"
 #include "runtime/log.h"
 #include "runtime/runtime.h"
 #include "state/crashes.h"
@@ -141,6 +142,7 @@ static void on_timer(uv_timer_t *timer)
     check_stalls(agent);
     check_incompatible_peer(agent);
     check_limits(agent);
+    closed_ports_check(agent);
     peer_file_update(agent);
 }
 

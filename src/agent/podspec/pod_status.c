@@ -188,7 +188,8 @@ static void add_warning(const struct agent_pod *pod, struct pod_status *report, 
     if (pod != NULL && first < count && report->containers[first].ready &&
         report->containers[first].message.size_bytes == 0)
         report->containers[first].message =
-            utf8_prefix(pod->warning, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+            utf8_prefix(pod->warning[0] != '\0' ? pod->warning : pod->closed_ports.message,
+                        WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
 }
 
 void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,

@@ -26,6 +26,19 @@ struct delayed_stop {
     char reason[RUNTIME_REASON_BYTES_MAX];
 };
 
+/* The ports to which Services forward. Any further ones are not checked. */
+#define TARGET_PORTS_MAX 8
+struct target_ports {
+    uint16_t items[TARGET_PORTS_MAX]; /* Unused ones are 0. */
+};
+
+/* See pods/closed_ports.h. */
+struct closed_ports {
+    struct target_ports wanted, found_open;
+    unsigned failures_count;
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+};
+
 /* A pod that the core has asked this node to run and that has not been removed yet. */
 struct agent_pod {
     RB_ENTRY(agent_pod) by_uid;
@@ -48,6 +61,7 @@ struct agent_pod {
     boot_ms_t retry_boot_ms; /* Earliest retry after the runtime rejected the pod, or 0. */
     uint64_t retry_pause_ms;
     struct delayed_stop delayed_stop;
+    struct closed_ports closed_ports;
     boot_ms_t release_boot_ms; /* If not 0, it waits for its CSI volumes, at most until then. */
     /* Result of the job that wrote the pod's files. Owned; may be NULL. */
     struct error *files_result;

@@ -18,6 +18,7 @@
 #include "state_internal.h"
 #include "step.h"
 #include "submit.h"
+#include "unused_cluster.h"
 #include "volume/volume.h"
 
 /* Delay before a batch is retried after a failed commit, such as on a full disk. */
@@ -100,7 +101,7 @@ void state_init(struct agent *agent)
 int state_open(struct agent *agent, struct error *error)
 {
     const struct disk_config config = {.path = agent->options->data_dir};
-    if (disk_open(&config, &agent->disk, error) < 0)
+    if (disk_open(&config, &agent->disk, error) < 0 || unused_cluster_set_aside(agent, error) < 0)
         return -1;
     struct disk_batch *batch = disk_batch_new();
     int result = load_identity(agent, batch, error);

@@ -11,6 +11,7 @@
 #include "base/integer.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/port_list.h"
 #include "floating/floating.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
@@ -113,6 +114,55 @@ static void add_conditions(struct api *api, const struct service *service,
                     floating_why_service(api, service, &why), &why);
 }
 
+/* Returns true, and sets `message`, if the pod's node reports that nothing listens on the port. */
+static bool reports_closed(const struct wire_assignment *pod, uint16_t port, struct buf *message)
+{
+    for (size_t i = 0; pod != NULL && i < pod->containers_count; i++) {
+        if (!pod->containers[i].ready ||
+            !bytes_have_prefix(pod->containers[i].message, PORT_LIST_CLOSED))
+            continue;
+        buf_clear(message);
+        buf_append_bytes(message, pod->containers[i].message);
+        return port_list_has(buf_text(message) + strlen(PORT_LIST_CLOSED), port);
+    }
+    return false;
+}
+
+/* Returns true if the target of the port at `index` is closed in every ready pod. Fills `why` if it
+ * is empty. */
+static bool is_target_closed(struct api *api, const struct service *service, size_t index,
+                             struct buf *why)
+{
+    const struct service_endpoint *example = NULL;
+    buf_auto_t message = BUF_INIT;
+    for (size_t i = 0; i < service->endpoints_count; i++) {
+        if (!service->endpoints[i].ready)
+            continue;
+        example = &service->endpoints[i];
+        if (!reports_closed(core_assignment_of_pod(api->host.core, example->pod_uid),
+                            example->ports[index], &message))
+            return false;
+    }
+    if (example != NULL && why->size_bytes == 0)
+        buf_printf(why, "port %u has the target port %u, but in pod %s, %s",
+                   service->spec->ports[index].port, example->ports[index], example->pod_name,
+                   buf_text(&message));
+    return example != NULL;
+}
+
+static void add_closed_ports(struct api *api, const struct service *service,
+                             const struct core_object *object, json_t *status)
+{
+    buf_auto_t why = BUF_INIT;
+    size_t closed_count = 0;
+    for (size_t i = 0; i < service->spec->ports_count; i++)
+        closed_count += service->spec->ports[i].protocol == MODEL_PROTOCOL_TCP &&
+                        is_target_closed(api, service, i, &why);
+    add_problem(object, status, "Available",
+                closed_count == service->spec->ports_count ? "TargetPortClosed" : "SomePortsClosed",
+                &why);
+}
+
 void service_diagnose(struct api *api, const struct core_object *object, json_t *item)
 {
     const struct service *service = services_find(
@@ -125,6 +175,7 @@ void service_diagnose(struct api *api, const struct core_object *object, json_t 
     if (service_why(table_of(api), service, &why) &&
         !autoscaled_service_is_idle(api, service, &spent_bytes))
         add_problem(object, json_object_get(item, "status"), "Available", "NoEndpoints", &why);
+    add_closed_ports(api, service, object, json_object_get(item, "status"));
 }
 
 /* Lists a LoadBalancer's floating address, or else all live nodes unless one of its ports is

@@ -224,6 +224,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     /* Services and Ingresses */
     [HINT_NO_ENDPOINTS] = "Compare the Service's selector with the labels of its pods. `shoal "
                           "describe {object}` shows the closest match.",
+    [HINT_TARGET_PORT] = "Correct the target port {edit}, or make the server listen on 0.0.0.0. A "
+                         "server that starts slowly needs a readiness probe.",
     [HINT_PORT_TAKEN] = "Free the port, or choose another one {edit}.",
     [HINT_FLOATING_ADDRESS] =
         "Check that a pool permits the address, and that a live node is on its subnet. An "

@@ -18,6 +18,11 @@ static const struct problem_type service_degraded = {"ServiceDegraded", PROBLEM_
                                                      HOLD_SHORT_S, HINT_FLOATING_ADDRESS};
 static const struct problem_type no_endpoints = {"NoEndpoints", PROBLEM_SEVERITY_NOTE, 0,
                                                  HINT_NO_ENDPOINTS};
+static const struct problem_type target_port_closed = {"TargetPortClosed", PROBLEM_SEVERITY_WARNING,
+                                                       HOLD_LONG_S, HINT_TARGET_PORT};
+/* Charts often list a port for a feature that is turned off. */
+static const struct problem_type some_ports_closed = {"SomePortsClosed", PROBLEM_SEVERITY_NOTE, 0,
+                                                      HINT_TARGET_PORT};
 
 /* Returns the key of a problem that may explain a lack of Ready pods in the namespace, or NULL. */
 static const char *workload_problem(const struct problem_scan *scan, const char *namespace_name)
@@ -109,7 +114,10 @@ void diagnose_service(struct problem_scan *scan, const struct core_object *objec
         base.hint = strcmp(reason, "PortTaken") == 0    ? HINT_PORT_TAKEN
                     : strcmp(reason, "OverBudget") == 0 ? HINT_OVER_BUDGET
                                                         : HINT_NONE;
-        base.type = is_idle ? &no_endpoints : &service_degraded;
+        base.type = is_idle                                          ? &no_endpoints
+                    : strcmp(reason, target_port_closed.reason) == 0 ? &target_port_closed
+                    : strcmp(reason, some_ports_closed.reason) == 0  ? &some_ports_closed
+                                                                     : &service_degraded;
         base.message = field_text(condition, "message");
         /* Missing endpoints may be intentional, or another problem may explain them. */
         if (!is_idle ||

@@ -224,7 +224,8 @@ static int await_join(struct addition *addition, json_t **ret_view, struct error
                    field_text(addition->seed_view, "clusterId")) != 0)
             return error_set(error, ERROR_CONFLICT,
                              "the host belongs to another cluster; to reuse it, run `shoal "
-                             "uninstall` there and move its data directory aside");
+                             "uninstall` there, move its data directory aside unless that cluster "
+                             "is empty, and repeat this command");
         if (has_joined(addition, *ret_view))
             return 0;
     }
