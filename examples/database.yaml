@@ -1,6 +1,5 @@
 # A Redis primary (database-0) and a replica (database-1). Each pod has its own volume, which survives restarts.
 # Clients write to database-0.database and can read from both pods.
-# This example uses the shop's cache image. See shop/README.md to build it.
 apiVersion: v1
 kind: Service
 metadata: {name: database}
@@ -22,7 +21,7 @@ spec:
       securityContext: {runAsUser: 999, runAsGroup: 999, fsGroup: 999}
       containers:
       - name: redis
-        image: shop-cache:1
+        image: redis:7
         command:
         - /bin/sh
         - -c

@@ -11,7 +11,7 @@ spec:
       spec:
         containers:
         - name: main
-          image: shoal.example/busybox:1
+          image: busybox:1
           command:
           - sh
           - -c
@@ -26,7 +26,7 @@ spec:
       spec:
         containers:
         - name: main
-          image: shoal.example/busybox:1
+          image: busybox:1
           command:
           - sh
           - -c
@@ -38,7 +38,7 @@ spec:
       spec:
         containers:
         - name: main
-          image: shoal.example/busybox:1
+          image: busybox:1
           command:
           - sh
           - -c

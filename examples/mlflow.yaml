@@ -17,7 +17,7 @@ spec:
       spec:
         containers:
         - name: main
-          image: shoal.example/busybox:1
+          image: busybox:1
           command: [sh, -c, 'echo "error=0.$((100 / ($(params.depth) + 1)))" >>"$SHOAL_OUTPUTS"']
 ---
 apiVersion: apps/v1

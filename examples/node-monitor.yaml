@@ -18,7 +18,7 @@ spec:
       - {operator: Exists}
       containers:
       - name: monitor
-        image: shoal.example/busybox:1
+        image: busybox:1
         imagePullPolicy: IfNotPresent
         command:
         - sh

@@ -19,7 +19,7 @@ spec:
       spec:
         containers:
         - name: main
-          image: shoal.example/busybox:1
+          image: busybox:1
           env:
           - name: HOUSES
             value: $(params.houses)
@@ -41,7 +41,7 @@ spec:
       spec:
         containers:
         - name: main
-          image: shoal.example/busybox:1
+          image: busybox:1
           command:
           - sh
           - -c
@@ -61,5 +61,5 @@ spec:
       spec:
         containers:
         - name: main
-          image: shoal.example/busybox:1
+          image: busybox:1
           command: [echo, 'price = $(steps.train.outputs.slope) * size + $(steps.train.outputs.base)']

@@ -9,7 +9,7 @@ spec:
   terminationGracePeriodSeconds: 5
   initContainers:
   - name: prepare
-    image: shoal.example/busybox:1
+    image: busybox:1
     imagePullPolicy: IfNotPresent
     command: ["sh", "-c", "echo \"hello from $(POD) on $(NODE)\" > /page/index.html"]
     env:
@@ -21,7 +21,7 @@ spec:
     - {name: page, mountPath: /page}
   containers:
   - name: server
-    image: shoal.example/busybox:1
+    image: busybox:1
     imagePullPolicy: IfNotPresent
     command: ["httpd", "-f", "-p", "8080", "-h", "/page"]
     ports:

@@ -17,7 +17,7 @@ spec:
       terminationGracePeriodSeconds: 2
       containers:
       - name: worker
-        image: shoal.example/busybox:1
+        image: busybox:1
         # With a PyTorch image, replace this with `torchrun --nproc-per-node=N train.py` or `python train.py`.
         # Rank 0 waits for a message from every other rank. It acknowledges each one, because it accepts one connection at
         # a time and the other ranks must retry.

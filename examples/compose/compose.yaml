@@ -4,7 +4,7 @@
 name: visitors
 services:
   web:
-    image: shoal.example/busybox:1
+    image: busybox:1
     command: httpd -f -p 8000 -h /site
     environment:
       COUNTER: http://counter:9000/
@@ -16,7 +16,7 @@ services:
     deploy: {replicas: 3}
 
   counter:
-    image: shoal.example/busybox:1
+    image: busybox:1
     init: true
     command: sh -c "while :; do nc -l -p 9000 -e /counter.sh; done"
     volumes:

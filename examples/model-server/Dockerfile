@@ -1,9 +1,8 @@
-# Installs scikit-learn from local Debian packages, and trains the model during the build.
+# Installs scikit-learn from Debian packages, and trains the model during the build.
 ARG BASE=debian:12-slim
 FROM $BASE
 
-COPY packages/ /tmp/packages/
-RUN apt-get install --yes --no-install-recommends /tmp/packages/*.deb && rm -r /tmp/packages
+RUN apt-get update && apt-get install --yes --no-install-recommends python3-sklearn && rm -r /var/lib/apt/lists/*
 
 WORKDIR /srv/model
 COPY train.py ./

@@ -29,7 +29,7 @@ def children_of(site):
     metadata = {"name": name, "namespace": site["metadata"]["namespace"], "labels": labels, "ownerReferences": [owner]}
     pod = {"terminationGracePeriodSeconds": 1,
            "volumes": [{"name": "pages", "configMap": {"name": name}}],
-           "containers": [{"name": "web", "image": "shoal.example/busybox:1",
+           "containers": [{"name": "web", "image": "busybox:1",
                            "command": ["httpd", "-f", "-p", "8080", "-h", "/pages"],
                            "volumeMounts": [{"name": "pages", "mountPath": "/pages"}]}]}
     return {

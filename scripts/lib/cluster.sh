@@ -67,6 +67,9 @@ cluster_load_image() {
     for name in "${pids[@]}"; do wait "$name"; done
 }
 
+# offline_example FILE: prints a file of examples/, with the tests' own busybox in place of the public image.
+offline_example() { sed 's|busybox:1|shoal.example/&|' "$SHOAL_ROOT/examples/$1"; }
+
 # _count_lines REGEX COMMAND...: prints how many lines of its output match, or nothing if it fails. Helpers that are polled
 # avoid jq 1.6, which takes 60 ms to start.
 _count_lines() {

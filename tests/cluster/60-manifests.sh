@@ -14,8 +14,10 @@ case_unknown_commands_and_names_are_told() {
 }
 
 case_a_compose_project_runs_on_the_cluster() {
-    local n file=$SHOAL_ROOT/examples/compose/compose.yaml
+    local n file=$MACHINES_DIR/shared/compose/compose.yaml
     given_cluster
+    cp -r -- "$SHOAL_ROOT/examples/compose" "$MACHINES_DIR/shared/"
+    offline_example compose/compose.yaml >"$file"
     expect_match "the URL" 'web +http://[0-9.]+:8080' "$(machine_exec m2 shoal up -f "$file")"
     expect_soon 20 "its pods are ready" eval '[[ $(pods m3 "[.items[] | select(ready)] | length") == 4 ]]'
     for n in 1 2 3; do

@@ -13,11 +13,10 @@ case_every_example_becomes_ready() {
     local file
     local -a files=()
     given_cluster
-    # Skip database.yaml, whose image is built and run by tests/release/shop, and mlflow.yaml, whose image is in a
-    # registry.
+    # Skip database.yaml, which tests/release/shop runs, and mlflow.yaml. Their images are in registries.
     for file in "$SHOAL_ROOT"/examples/*.yaml; do [[ $file == */@(database|mlflow).yaml ]] || files+=("$file"); done
     for file in "${files[@]}"; do
-        sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$file" | machine_exec m2 shoal apply -f -
+        offline_example "${file##*/}" | machine_exec m2 shoal apply -f -
     done
     await 60 eval '[[ -z $(not_ready) ]]' || fail "not Ready: $(not_ready; machine_exec m1 shoal get pods -A -o wide)"
     expect_match "what runs" "hello.*web" "$(machine_exec m1 shoal get pods -A -o name | tr '\n' ' ')"

@@ -24,7 +24,7 @@ case_a_job_finishes_each_index_once() {
     kubectl_start
     expect_match "the plan" "2 pods start.*2 pods do not start now: .*parallelism" \
         "$(machine_exec m1 shoal apply --dry-run -f "$SHOAL_ROOT/examples/sum.yaml")"
-    sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$SHOAL_ROOT/examples/sum.yaml" | machine_exec m1 shoal apply -f -
+    offline_example sum.yaml | machine_exec m1 shoal apply -f -
     expect_match "waited for" "condition met" "$(k m3 wait --for=condition=complete job/sum --timeout=60s)"
     await_replication
     expect_match "columns" "sum +(Complete +)?4/4" "$(k m4 get jobs)"
@@ -99,7 +99,7 @@ case_a_job_without_retries_fails_instead_of_running_again() {
 case_a_gang_finds_its_master() {
     local log
     given_cluster
-    machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/training.yaml"
+    offline_example training.yaml | machine_exec m1 shoal apply -f -
     machine_exec m2 shoal wait job/training --for=condition=Complete --timeout=60s ||
         fail "$(machine_exec m2 shoal describe pods; machine_exec m2 shoal status)"
     await_replication

@@ -6,7 +6,7 @@
 case_a_cronjob_runs_when_asked() {
     given_cluster
     kubectl_start
-    sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$SHOAL_ROOT/examples/nightly-training.yaml" | machine_exec m1 shoal apply -f -
+    offline_example nightly-training.yaml | machine_exec m1 shoal apply -f -
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/tests/cluster/kinds/cronjobs.yaml"
     await_replication
     expect_match "columns" "nightly-training +30 2 \* \* \* +.*False +0 +<none>" "$(k m3 get cronjobs)"

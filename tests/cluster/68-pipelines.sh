@@ -4,7 +4,7 @@
 case_a_pipeline_deploys_what_is_good_enough() {
     local runs
     given_cluster
-    machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/examples/pipeline.yaml"
+    offline_example pipeline.yaml | machine_exec m1 shoal apply -f -
     expect_match "its steps" "test +Succeeded .*accuracy=1.00.*deploy +Succeeded" \
         "$(machine_exec m2 shoal pipeline run prices --name good --wait | tr '\n' ' ')"
     await_replication
@@ -62,7 +62,7 @@ YAML
 case_a_pipeline_hands_on_files() {
     local digest
     given_cluster
-    machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/examples/files.yaml"
+    offline_example files.yaml | machine_exec m1 shoal apply -f -
     expect_match "its steps" "show +Succeeded" "$(machine_exec m2 shoal pipeline run words --name one --wait | tr '\n' ' ')"
     await_replication
     expect_match "what the last one saw" "hills sea 5 the .*read-only" "$(final_log m3 job/one-show | xargs)"

@@ -12,8 +12,22 @@ debian_fetch() {
         mv -- "$debian.new.tar" "$debian"
     fi
     for example in "$@"; do
-        [[ -e $SHOAL_CACHE/$example ]] || quietly "$SHOAL_CACHE/apt.log" "$SHOAL_ROOT/examples/$example/packages.sh" "$SHOAL_CACHE/$example"
+        [[ -e $SHOAL_CACHE/$example ]] || quietly "$SHOAL_CACHE/apt.log" _debian_download "$example"
     done
+}
+
+# _debian_download EXAMPLE: downloads what each stage of its Dockerfile installs, with all dependencies.
+_debian_download() {
+    local new=$SHOAL_CACHE/$1.new
+    local -a words
+    while read -ra words; do
+        mkdir -p "$new/${words[0]}/partial"
+        apt-get -q -o Dir::State::status=/dev/null -o Dir::Cache::archives="$new/${words[0]}" -o Debug::NoLocking=1 \
+            -o APT::Sandbox::User=root install -y --download-only --no-install-recommends "${words[@]:1}" </dev/null || return
+        rm -r -- "$new/${words[0]}/partial"
+    done < <(awk '/^FROM/ { stage = $4 } sub(/.*--no-install-recommends /, "") { sub(/ &&.*/, ""); print "./" stage, $0 }' \
+        "$SHOAL_ROOT/examples/$1/Dockerfile")
+    mv -- "$new" "$SHOAL_CACHE/$1"
 }
 
 # debian_image VIA: makes debian:12-slim available to all nodes.
@@ -25,12 +39,14 @@ debian_image() {
     image_build "$1" -t debian:12-slim "$base"
 }
 
-# debian_example NAME DIR: copies examples/NAME and its packages to DIR.
+# debian_example NAME DIR: copies examples/NAME and its packages to DIR, and makes its Dockerfile install those.
 debian_example() {
     mkdir -p "$2"
     cp -r -- "$SHOAL_ROOT/examples/$1/." "$2"
     rm -rf -- "$2/packages"
     cp -r -- "$SHOAL_CACHE/$1" "$2/packages"
+    sed -Ei -e 's|^FROM [^ ]+( AS (.*))?|&\nCOPY packages/\2 /tmp/packages/|' -e 's|apt-get update && ||' \
+        -e 's|(--no-install-recommends) .*|\1 /tmp/packages/*.deb \&\& rm -r /tmp/packages|' "$2/Dockerfile"
 }
 
 # image_build VIA ARGUMENT...: builds an image and stores the output in $said.
