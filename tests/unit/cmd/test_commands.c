@@ -110,8 +110,8 @@ static const struct {
 } agents[] = {
     {{"agent", "x"}, 2, "unexpected argument 'x'"},
     {{"agent", "--jion", "x"}, 2, "did you mean --join?"},
-    {{"agent", "--join", "https://m1:6443/"}, 2, "use --join m1\n"},
-    {{"agent", "--join", "m1,tcp://[fd00::1]:7600"}, 2, "use --join [fd00::1]\n"},
+    {{"agent", "--join", "https://m1:6443/"}, 2, "use --join m1 (see"},
+    {{"agent", "--join", "m1,tcp://[fd00::1]:7600"}, 2, "use --join [fd00::1] (see"},
     {{"agent", "--join", "root@m1"}, 2, "expected HOST or HOST:PORT"},
     {{"agent", "--label", "x"}, 2, "--label must be NAME=VALUE, not 'x'"},
     {{"agent", "--label", "=x"}, 2, "--label must be NAME=VALUE, not '=x'"},
