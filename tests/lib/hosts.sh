@@ -38,7 +38,7 @@ hosts_root() {
         packages_install mmdebstrap debian-archive-keyring >&2
         rm -rf --one-file-system -- "$root" "$root.packages"
         quietly "$root.log" mmdebstrap --variant=minbase --include="$_hosts_packages" --dpkgopt=force-unsafe-io \
-            --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' "$1" "$root" >&2
+            --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' "$1" "$root" >&2 || return
         say "$_hosts_packages" >"$root.packages"
     fi
     printf '%s' "$root"
