@@ -91,6 +91,15 @@ uint64_t memory_usage_available_bytes(const char *name)
     return excess_over(limit_bytes, memory_usage_unreclaimable_bytes(name));
 }
 
+bool memory_usage_is_nested(void)
+{
+    /* The real root lacks the first file in v2, and is the only cgroup with the last one in v1. */
+    char text[MEMORY_TEXT_BYTES];
+    return read_memory_file(true, "", "memory.current", text) ||
+           (read_memory_file(false, "", "memory.usage_in_bytes", text) &&
+            !read_memory_file(false, "", "cgroup.sane_behavior", text));
+}
+
 uint64_t memory_usage_host_available_bytes(void)
 {
     char text[MEMORY_TEXT_BYTES];

@@ -3,6 +3,7 @@
 #ifndef SHOAL_RUNTIME_METRICS_MEMORY_USAGE_H
 #define SHOAL_RUNTIME_METRICS_MEMORY_USAGE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns a cgroup's usage without caches, or 0 if it does not exist. */
@@ -14,6 +15,8 @@ uint64_t memory_usage_parse_v1_bytes(const char *stat, const char *kmem_usage, c
 uint64_t memory_usage_parse_v2_bytes(const char *stat);
 /* Returns how far that usage is below the cgroup's limit, or UINT64_MAX without a limit. */
 uint64_t memory_usage_available_bytes(const char *name);
+/* Returns true if the root cgroup is only a part of the host, as in a container. */
+bool memory_usage_is_nested(void);
 /* Returns MemAvailable of proc_meminfo(5), or UINT64_MAX if it cannot be read. */
 uint64_t memory_usage_host_available_bytes(void);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "memory_usage.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "runtime_internal.h"
@@ -142,6 +143,8 @@ static uint64_t read_node_cpu_ns(void)
 static uint64_t read_node_memory_bytes(void)
 {
     char text[2048];
+    if (memory_usage_is_nested())
+        return memory_usage_unreclaimable_bytes("");
     if (file_read_string(AT_FDCWD, "/proc/meminfo", text, sizeof(text)) <= 0)
         return 0;
     uint64_t total_kib = number_after(text, "MemTotal:");
