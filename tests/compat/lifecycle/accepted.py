@@ -30,7 +30,9 @@ class Case:
         return item and any(pod.v != item.template['v'] or pod.state != 'ready' for pod in pods)
 
     def has_enough_ready(self):
-        theirs, ours = (sum(pod.state == 'ready' for pod in pods) for pods in (self.theirs, self.ours))
+        """Surplus pods do not count."""
+        end = self.values('desired')[0] + self.item.spec.get('start', 0) if self.item else 0
+        theirs, ours = (sum(pod.state == 'ready' and int(pod.ordinal or -1) < end for pod in pods) for pods in (self.theirs, self.ours))
         return ours >= min(theirs, self.values('desired', theirs)[0])
 
     def follows_pods(self):
@@ -48,6 +50,8 @@ def computed_status(case):
     if case.field == 'Progressing' and case.item:
         was_resumed = case.item.spec.get('paused') is False and all(pod.v == case.item.template['v'] for pod in case.ours)
         return theirs.endswith(IN_PROGRESS) and (ours.endswith(IN_PROGRESS) or (was_resumed and ours == 'True NewReplicaSetAvailable'))
+    if case.kind == 'ds' and case.did('taint') and case.pods_differ:
+        return len(case.ours) == len(case.theirs) - 1 and [pod for pod in case.theirs if pod.node] == [pod for pod in case.ours if pod.node]
     if case.kind == 'ds' and case.item and case.field not in ('pods', 'started'):
         eligible = sum(is_eligible(model, Pod(case.name, case.item.template['v'], '', '', '', ''), node) for node in model.nodes)
         return case.values('desiredNumberScheduled')[0] != eligible == case.values('desiredNumberScheduled')[1]
@@ -57,14 +61,19 @@ def computed_status(case):
 @kind
 def rebalancing(case):
     old_nodes, nodes = (sorted(pod.node for pod in pods) for pods in (case.before[1], case.ours))
+    # A node looks for a better spread every 30 s, so that move can fall into any later step.
+    spreads = len(nodes) <= len(old_nodes) and (len(set(nodes)) > len(set(old_nodes)) or len(nodes) == len(old_nodes) and
+                                                sum(map(nodes.count, nodes)) < sum(map(old_nodes.count, old_nodes)))
     return case.field == 'started' and case.kind in ('deploy', 'rs', 'rc') and not case.pods_differ and old_nodes != nodes and \
-        case.did('add', 'uncordon', 'untaint', 'label', 'delete') and case.values('low')[1] >= case.values('low')[0]
+        (spreads or case.did('add', 'uncordon', 'untaint', 'label', 'delete')) and case.values('low')[1] >= case.values('low')[0]
 
 
 @kind
 def rollout_recovers(case):
     if not case.item or not case.follows_pods():
         return False
+    if case.kind == 'ds' and case.did('set') and case.old_item.spec.get('surge') and not case.pods_differ:
+        return sum(bool(pod.new) for pod in case.ours) < sum(bool(pod.new) for pod in case.theirs)
     if case.kind == 'sts':
         return any(pod.v != case.item.template['v'] and pod.state != 'ready' for pod in case.theirs)
     if case.kind in ('rs', 'rc') or case.item.spec.get('strategy') == 'OnDelete':
@@ -91,6 +100,22 @@ def working_template(case):
 
 
 @kind
+def scale_down_spreads(case):
+    states, nodes = ([sorted(getattr(pod, key) for pod in pods) for pods in (case.theirs, case.ours)] for key in ('state', 'node'))
+    asked = max([0, *(action.options['replicas'] for action in case.step.actions if action[:2] == ('scale', case.name))])
+    was_corrected = asked > len(case.ours) and 'h' in case.step.model.objects
+    is_choice = was_corrected or (len(case.ours) < len(case.before[1]) and not any(pod.new for pod in case.ours))
+    return (case.kind in ('rs', 'rc') or (case.kind == 'deploy' and not case.pods_differ)) and case.field in ('pods', 'started') and \
+        is_choice and states[0] == states[1] and len(set(nodes[1])) >= len(set(nodes[0]))
+
+
+@kind
+def freed_room(case):
+    return case.did('kill', 'evict') and case.step.is_generated and is_crowded(case.step.model) and case.follows_pods() and \
+        any(pod.state == 'pending' for pod in case.before[1]) and sorted(pod[:3] for pod in case.theirs) == sorted(pod[:3] for pod in case.ours)
+
+
+@kind
 def pod_moves(case):
     return case.kind == 'pod' and case.item and not case.theirs and case.did('lose', 'taint')
 
@@ -101,7 +126,9 @@ def job_disruptions(case):
         return False
     if all(case.values('Failed')):
         return case.field == 'failed'
-    return case.item.spec.get('backoff') != 0 and (case.field == 'failed' or case.values('Failed')[0]) and \
+    only_pending = [pod[:5] for pod in case.before[1] if pod.node] == [pod[:5] for pod in case.ours if pod.node and not pod.new]
+    return (case.item.spec.get('backoff') != 0 or (only_pending and case.did('evict', 'kill'))) and \
+        (case.field == 'failed' or case.values('Failed')[0]) and \
         case.did('lose', 'taint', 'drain', 'evict', 'kill')
 
 
@@ -135,6 +162,10 @@ def is_free_choice(case):
         return case.field == 'refused' and differs(None, emptied)
     if not case.follows_pods() and case.field != 'failed':
         return False
+    theirs, ours = ([pod for pod in pods_of(side.after, None, RUNNING) if pod.app != case.name] for side in (step.kubernetes, step.shoal))
+    if step.is_generated and is_crowded(step.model) and case.pods_differ and case.has_enough_ready() and \
+            sorted(pod[:4] for pod in theirs) == sorted(pod[:4] for pod in ours) and sorted(theirs) != sorted(ours):
+        return True  # Its neighbor's pods went to other nodes in this very step.
     return differs(case.name, emptied) or (step.is_generated and (case.kind == 'ds' or is_crowded(step.model)) and differs())
 
 
@@ -143,6 +174,8 @@ def inherited(case, causes):
     step, cause = case.step, case.step.causes.get(case.name)
     if case.kind == 'pdb':
         return causes.get('w')
+    if case.field == 'unsettled':  # The runner waits for a Job to have as many pods as it asks for.
+        return causes.get('w') == 'at-most-once' and not pods_of(step.shoal.after, None, ['starting']) and causes['w']
     if case.name == 'step':
         return case.field == 'refused' and case.did('evict', 'drain') and step.causes.get('w')
     if case.kind == 'job':

@@ -76,7 +76,8 @@ def pending_pod(model, pod, others):
 
 def placement(model, app, outcome):
     known = [pod for pod in pods_of(outcome, None, ACTIVE) if (pod.app, pod.v) in model.templates and pod.node in ('', *model.nodes)]
-    if any(pod not in known for pod in pods_of(outcome, app, ACTIVE)):
+    awaits = app in model.objects and model.objects[app].spec.get('backoff') == 0  # See `at-most-once`.
+    if any(pod not in known and not (awaits and pod.state == 'unready') for pod in pods_of(outcome, app, ACTIVE)):
         yield 'identity', 'a pod has wrong labels, or is on a lost node'
     for pod in known:
         if pod.app == app:
@@ -106,16 +107,19 @@ def limits(item, replicas):
 
 def counts(item, app, actions, before, after):
     replicas = after.get(f'{app}.desired', after.get(f'{app}.desiredNumberScheduled', 0))
-    surge, unavailable = limits(item, replicas)
     if item.kind in ('deploy', 'rs', 'rc') and len(pods_of(after, app, ACTIVE)) < replicas:
         yield 'demand', f'fewer than {replicas} pods exist'
     if not all(action.verb in ('edit', 'undo', 'set', 'scale', 'wait') for action in actions) or item.kind not in ('deploy', 'sts', 'ds'):
         return
     if item.kind == 'ds' and {pod.node for pod in pods_of(before, app)} != {pod.node for pod in pods_of(after, app)}:
         return
-    if after.get(f'{app}.low', 0) < min(len(pods_of(before, app, ['ready'])), replicas - unavailable):
+    # An autoscaler may have corrected the step's count, and a StatefulSet keeps its surplus pods until the others are Ready.
+    asked = [replicas, *(action.options['replicas'] for action in actions if action[:2] == ('scale', app))]
+    extra = after.get(f'{app}.numberMisscheduled', 0) + \
+        sum(int(pod.ordinal) >= item.spec.get('start', 0) + replicas for pod in pods_of(before, app) if pod.ordinal)
+    if after.get(f'{app}.low', 0) < min(len(pods_of(before, app, ['ready'])), min(asked) - limits(item, min(asked))[1]):
         yield 'floor', f'the Ready pods fell to {after.get(f"{app}.low", 0)}'
-    if after.get(f'{app}.high', 0) > max(len(pods_of(before, app, RUNNING)), replicas + surge + after.get(f'{app}.numberMisscheduled', 0)):
+    if after.get(f'{app}.high', 0) > max(len(pods_of(before, app, RUNNING)), max(asked) + limits(item, max(asked))[0] + extra):
         yield 'ceiling', f'the running pods rose to {after[f"{app}.high"]}'
 
 
@@ -123,4 +127,9 @@ def violations(model, app, actions, before, after):
     found = dict(placement(model, app, after))
     if app in model.objects:
         found.update([*status(model.objects[app], app, after), *counts(model.objects[app], app, actions, before, after)])
+        # As in Kubernetes, preemption ignores maxUnavailable, even within one workload.
+        priorities = [[model.templates.get(pod[:2], {}).get('priority') for pod in pods]
+                      for pods in ([pod for pod in pods_of(after) if pod.new], pods_of(before, app, ['ready']))]
+        if is_crowded(model) and 'high' in priorities[0] and {None, 'low'} & set(priorities[1]) and pods_of(after, app, ['pending']):
+            found.pop('floor', None)
     return found
