@@ -7,6 +7,7 @@
 #include "candidates/candidates.h"
 #include "claims/external.h"
 #include "control_internal.h"
+#include "controllers/priority.h"
 #include "lifecycle/phase.h"
 #include "store/limits.h"
 
@@ -16,6 +17,56 @@
 #define FAILING_SLOTS_MAX         16  /* Per workload. */
 #define FAILED_PODS_MAX           128 /* Per node. */
 #define FAILING_STORE_PERCENT_MAX 25
+/* How long a node keeps room for a pod of higher priority, which may have other reasons to wait. */
+#define YIELD_MS 5000
+
+/* ---- Priorities */
+
+/* Returns true if `other` may lack a pod that fits here, but not beside one of `spec`. Its
+ * vacancies are outdated if it is about to be reconciled. */
+static bool needs_same_room(const struct reconcile_context *ctx,
+                            const struct control_workload *other, const struct model_workload *spec)
+{
+    static const uint8_t trial_uid[16] = {0};
+    struct place_allocator *allocator = &ctx->control->allocator;
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    char reason[PLACE_REASON_BYTES];
+    if (other->vacancies_count == 0 &&
+        other->due_boot_ms > ctx->view->now.boot_ms + ASSIGNMENTS_COALESCE_MS)
+        return false;
+    if (self == NULL || other->spec == NULL ||
+        place_eligible(other->spec, self->record) != PLACE_ELIGIBLE ||
+        !place_allocator_fits(allocator, other->spec, reason) ||
+        !place_allocator_admit(allocator, trial_uid, spec, false, reason))
+        return false;
+    const bool fit_both = place_allocator_fits(allocator, other->spec, reason);
+    place_allocator_release(allocator, trial_uid);
+    return !fit_both;
+}
+
+/* Returns true while a pod of higher priority goes first. It would otherwise have to preempt this
+ * one, which its class may forbid. */
+static bool yields_room(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct model_workload *spec)
+{
+    struct control *control = ctx->control;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (!control->has_priorities)
+        return false;
+    const int32_t priority = control_priority(ctx->view->store, spec->priority_class).value;
+    for (const struct control_workload *other = workloads_first(control); other != NULL;
+         other = workloads_after(other)) {
+        control->run_bytes += COMPARISON_BYTES;
+        if (other == workload || other->settled || other->priority <= priority ||
+            !needs_same_room(ctx, other, spec))
+            continue;
+        if (workload->yields_since_boot_ms == 0)
+            workload->yields_since_boot_ms = now_boot_ms;
+        return now_boot_ms < workload->yields_since_boot_ms + stretched_ms(ctx->view, YIELD_MS);
+    }
+    workload->yields_since_boot_ms = 0;
+    return false;
+}
 
 /* ---- Creating pods */
 
@@ -76,7 +127,8 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
  * it, with a reason. The other inter-pod rules are left to the preference list, because a proposer
  * knows of its own offers. */
 static uint32_t objection_ms(const struct reconcile_context *ctx, struct control_workload *workload,
-                             const struct model_workload *spec, uint32_t ordinal, bool preempts,
+                             const struct model_workload *spec, uint32_t ordinal,
+                             const struct assign_options *options,
                              char ret_reason[static PLACE_REASON_BYTES])
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
@@ -89,9 +141,13 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
     volume_constraints(ctx->view, spec, ordinal, &place);
     ctx->control->run_bytes += place.read_bytes;
     if (!volumes_allow(&place, self->record, ret_reason) ||
-        (!preempts &&
+        (!options->preempts &&
          affinity_forbids(ctx->control, ctx->view, workload, spec, ordinal, ret_reason)))
         return SHORT_HOLD_MS;
+    if (options->decline_if_full && yields_room(ctx, workload, spec)) {
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "a pod of higher priority goes first");
+        return SHORT_HOLD_MS;
+    }
     MEM_AUTO struct external_claim *claims =
         place.drivers_count > 0 ? externals_list(ctx->view, spec, ordinal, &count) : NULL;
     return count == 0 || externals_fit(ctx, claims, count, ret_reason) ? 0 : DECLINE_HOLD_MS;
@@ -207,7 +263,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         workload_schedule(control, workload, ctx->view->now.boot_ms + NAME_RETRY_MS);
         return false;
     }
-    const uint32_t hold_ms = objection_ms(ctx, workload, spec, ordinal, options->preempts, reason);
+    const uint32_t hold_ms = objection_ms(ctx, workload, spec, ordinal, options, reason);
     const bool may_run = hold_ms == 0;
     const bool fits =
         may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);

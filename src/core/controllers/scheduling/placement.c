@@ -2,16 +2,11 @@
  * At first, a vacancy may have a *proposer*, which offers it to the best node. Afterward, the nodes
  * of its preference list take it in turn. If it fits on none of them, it may preempt. */
 #include "base/minmax.h"
-#include "controllers/priority.h"
 #include "scheduling.h"
 
 /* A node whose turn to fill a slot is more than this many turns away does not compute its exact
  * rank yet. By then (5 s), another node has nearly always filled the slot. */
 #define TURNS_AHEAD 16
-/* How long a node keeps its free capacity for a pod of higher priority, which may have other
- * reasons to wait, and how often it checks meanwhile. */
-#define YIELD_MS      5000
-#define YIELD_POLL_MS 100
 
 static bool is_first_pod(const struct control_workload *workload, const struct vacancy *vacancy)
 {
@@ -73,56 +68,9 @@ static bool is_proposer(const struct reconcile_context *ctx, struct control_work
     return now_boot_ms >= begin_boot_ms && now_boot_ms < end_boot_ms;
 }
 
-/* Returns true if `other` may lack a pod that fits here, but not beside one of `spec`. Its
- * vacancies are outdated if it is about to be reconciled. */
-static bool needs_same_room(const struct reconcile_context *ctx,
-                            const struct control_workload *other, const struct model_workload *spec)
-{
-    static const uint8_t trial_uid[16] = {0};
-    struct place_allocator *allocator = &ctx->control->allocator;
-    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
-    char reason[PLACE_REASON_BYTES];
-    if (other->vacancies_count == 0 &&
-        other->due_boot_ms > ctx->view->now.boot_ms + ASSIGNMENTS_COALESCE_MS)
-        return false;
-    if (self == NULL || other->spec == NULL ||
-        place_eligible(other->spec, self->record) != PLACE_ELIGIBLE ||
-        !place_allocator_fits(allocator, other->spec, reason) ||
-        !place_allocator_admit(allocator, trial_uid, spec, false, reason))
-        return false;
-    const bool fit_both = place_allocator_fits(allocator, other->spec, reason);
-    place_allocator_release(allocator, trial_uid);
-    return !fit_both;
-}
-
-/* Returns true while a pod of higher priority goes first. It would otherwise have to preempt this
- * one, which its class may forbid. */
-static bool yields_room(const struct reconcile_context *ctx, struct control_workload *workload,
-                        const struct model_workload *spec)
-{
-    struct control *control = ctx->control;
-    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    if (!control->has_priorities)
-        return false;
-    const int32_t priority = control_priority(ctx->view->store, spec->priority_class).value;
-    for (const struct control_workload *other = workloads_first(control); other != NULL;
-         other = workloads_after(other)) {
-        control->run_bytes += COMPARISON_BYTES;
-        if (other == workload || other->settled || other->priority <= priority ||
-            !needs_same_room(ctx, other, spec))
-            continue;
-        if (workload->yields_since_boot_ms == 0)
-            workload->yields_since_boot_ms = now_boot_ms;
-        return now_boot_ms < workload->yields_since_boot_ms + stretched_ms(ctx->view, YIELD_MS);
-    }
-    workload->yields_since_boot_ms = 0;
-    return false;
-}
-
 /* Takes the vacancy if this node's turn has come, and otherwise waits for that. */
 static bool take_in_turn(const struct reconcile_context *ctx, struct control_workload *workload,
-                         const struct model_workload *spec, const struct vacancy *vacancy,
-                         const struct preferences *preferences)
+                         const struct vacancy *vacancy, const struct preferences *preferences)
 {
     struct control *control = ctx->control;
     uint32_t rank = 0;
@@ -138,10 +86,6 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
                                                              (crowded ? SUCCESSOR_CROWDED_MS : 0));
     if (ctx->view->now.boot_ms < at_boot_ms) {
         workload_schedule(control, workload, at_boot_ms);
-        return false;
-    }
-    if (yields_room(ctx, workload, spec)) {
-        workload_schedule(control, workload, ctx->view->now.boot_ms + YIELD_POLL_MS);
         return false;
     }
     uint64_t rivals[TOP_CANDIDATES];
@@ -176,7 +120,7 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
         return;
     }
     preference_list_sort(&preferences, workload, ordinal);
-    if (take_in_turn(ctx, workload, candidates->spec, vacancy, &preferences))
+    if (take_in_turn(ctx, workload, vacancy, &preferences))
         candidates_add_replica(candidates, control->config.node);
 }
 
