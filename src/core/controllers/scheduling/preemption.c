@@ -104,7 +104,7 @@ static struct preemptor preemptor_of(const struct reconcile_context *ctx,
                                   .priority =
                                       control_priority(ctx->view->store, spec->priority_class),
                                   .demand = demand_of(&spec->requests)};
-    affinity_find_pod(ctx->control, ctx->view, &pod, pod_uid != NULL, &preemptor.affinity);
+    affinity_find_pod(ctx->control, ctx->view, &pod, false, &preemptor.affinity);
     if (pod_uid == NULL)
         ctx->control->run_bytes +=
             affinity_exclude_slot(ctx->view, workload, ordinal, &preemptor.affinity);
@@ -176,7 +176,8 @@ static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct co
     enum obstacle obstacle = OBSTACLE_NONE;
     for (size_t i = 0; i < preemptor->affinity.count; i++) {
         struct affinity_rule *rule = &preemptor->affinity.rules[i];
-        if (place_rule_allows(rule->rule, &rule->topology, rule->counts_itself, member))
+        if ((preemptor->pod_uid != NULL && !rule_repels(rule->rule)) ||
+            place_rule_allows(rule->rule, &rule->topology, rule->counts_itself, member))
             continue;
         if (!rule_repels(rule->rule))
             return OBSTACLE_ELSEWHERE;
@@ -194,6 +195,33 @@ static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct co
         }
     }
     return obstacle;
+}
+
+/* Spares the most important pod that satisfies a required podAffinity on this node, unless the rule
+ * would hold without any of them. */
+static void spare_companion(struct preemptor *preemptor, const struct affinity_rule *rule,
+                            size_t member)
+{
+    struct place_occupant *best = NULL;
+    bool may_be_first = rule->counts_itself;
+    for (size_t i = 0; i < rule->matches_count; i++) {
+        const struct affinity_match *match = &rule->matches[i];
+        if (match->member != member) {
+            if (rule->topology.domains[match->member] == rule->topology.domains[member])
+                return;
+            may_be_first = false;
+            continue;
+        }
+        for (size_t k = 0; k < preemptor->count; k++) {
+            struct place_occupant *occupant = &preemptor->occupants[k];
+            if (memcmp(occupant->pod_uid, match->pod.pod_uid, 16) == 0 &&
+                (best == NULL || best->conflicts ||
+                 (!occupant->conflicts && occupant->priority > best->priority)))
+                best = occupant;
+        }
+    }
+    if (best != NULL && !may_be_first)
+        best->priority = INT32_MAX;
 }
 
 /* The disruptions that a budget allows go to the pods that would be preempted first. */
@@ -225,6 +253,10 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
                                   preemptor);
     if (mark_obstacles(preemptor, member) == OBSTACLE_ELSEWHERE)
         return false;
+    for (size_t i = 0; i < preemptor->affinity.count; i++)
+        if (preemptor->affinity.rules[i].rule->kind == MODEL_RULE_AFFINITY)
+            spare_companion(preemptor, &preemptor->affinity.rules[i],
+                            (size_t)(member - preemptor->ctx->view->members));
     mark_protected(preemptor, member->node);
     take_amounts(demand, &member->record->capacity, capacity);
     return place_choose_victims(capacity, demand->amounts, demand->count, preemptor->priority.value,

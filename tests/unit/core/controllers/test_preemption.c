@@ -117,6 +117,28 @@ START_TEST(a_conflicting_pod_is_preempted_and_awaited)
 }
 END_TEST
 
+/* That pod is the youngest. The preemptor fits beside it only in the first case. */
+START_TEST(a_pod_that_the_preemptor_must_run_beside_is_spared)
+{
+    static const char beside[] =
+        HIGH "\"affinity\":{\"podAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{"
+             "\"labelSelector\":{\"matchLabels\":{\"own\":\"w-2\"}},"
+             "\"topologyKey\":\"kubernetes.io/hostname\"}]}},";
+    world_label(&world, 2);
+    for (int i = 1; i <= 2; i++) {
+        world_apply_other(&world, 0, (uint32_t)i,
+                          &(struct world_spec){.replicas = 4, .image = i, .cpu = "2"});
+        world_run(&world, 1000);
+    }
+    world_apply(
+        &world, 0,
+        &(struct world_spec){.replicas = 1, .image = 3, .cpu = _i == 0 ? "2" : "3", .pod = beside});
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 4);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, _i == 0 ? 1 : 0);
+}
+END_TEST
+
 START_TEST(a_daemonset_preempts_although_another_node_has_its_pod)
 {
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 3, .image = 1, .cpu = "3"});
@@ -155,6 +177,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_budget_is_violated_only_if_nothing_else_helps, 0, 2);
     tcase_add_loop_test(tcase, a_conflicting_pod_is_preempted_and_awaited, 0,
                         sizeof(conflicts) / sizeof(conflicts[0]));
+    tcase_add_loop_test(tcase, a_pod_that_the_preemptor_must_run_beside_is_spared, 0, 2);
     tcase_add_test(tcase, a_daemonset_preempts_although_another_node_has_its_pod);
     tcase_add_loop_test(tcase, old_pods_keep_their_own_priority, 0, 2);
     suite_add_tcase(suite, tcase);
