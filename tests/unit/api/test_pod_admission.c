@@ -504,6 +504,27 @@ START_TEST(preemption_uses_what_each_pod_was_admitted_with)
 }
 END_TEST
 
+#define CLASSES "/apis/scheduling.k8s.io/v1/priorityclasses"
+#define RIVAL(fields)                                                                              \
+    "{'metadata':{'name':'rival','labels':{'group':'a'}},'spec':{" fields                          \
+    "'containers':[{'name':'c','image':'i'}]}}"
+#define PREEMPTOR WORKLOAD(SELECTOR, "'priorityClassName':'high','affinity':" AVOIDS_GROUP ",")
+
+START_TEST(a_pod_without_victims_does_not_keep_its_sibling_from_preempting)
+{
+    use_node_with_hostname_label();
+    POST(CLASSES, "{'metadata':{'name':'high'},'value':9}");
+    POST(PODS, RIVAL(""));
+    patch = ADD("/spec/nodeSelector", "{'no':'where'}");
+    hook("pods", "");
+    POST(DEPLOYMENTS, PREEMPTOR);
+    patch = SIDECAR("");
+    call("PATCH", DEPLOYMENTS "/w", 200, "{'spec':{'replicas':2}}");
+    rig_turn(&rig, 3000);
+    assert_started(1, 2);
+}
+END_TEST
+
 START_TEST(no_client_writes_a_record)
 {
     hook("pods", "");
@@ -783,6 +804,7 @@ int main(void)
     tcase_add_loop_test(tcase, affinity_uses_what_each_pod_was_admitted_with, 0, 2);
     tcase_add_test(tcase, a_new_label_affects_only_pods_that_have_no_node_yet);
     tcase_add_test(tcase, preemption_uses_what_each_pod_was_admitted_with);
+    tcase_add_test(tcase, a_pod_without_victims_does_not_keep_its_sibling_from_preempting);
     tcase_add_test(tcase, no_client_writes_a_record);
     tcase_add_test(tcase, a_record_admits_no_other_template_with_its_hash);
     tcase_add_test(tcase, a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash);

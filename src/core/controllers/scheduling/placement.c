@@ -7,6 +7,8 @@
 /* A node whose turn to fill a slot is more than this many turns away does not compute its exact
  * rank yet. By then (5 s), another node has nearly always filled the slot. */
 #define TURNS_AHEAD 16
+/* How many unlike pods of a workload look for victims in one reconciliation. */
+#define PREEMPTORS_MAX 16
 
 static bool is_first_pod(const struct control_workload *workload, const struct vacancy *vacancy)
 {
@@ -124,21 +126,26 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
         candidates_add_replica(candidates, control->config.node);
 }
 
-/* Preempts for one pod of a template at a time, because that changes which node is cheapest. */
+/* Preempts for one pod of a template at a time, because that changes which node is cheapest. If it
+ * finds no victims, a pod with other volumes, another mutation or another template still may. */
 static void preempt_first(const struct reconcile_context *ctx, struct control_workload *workload,
                           struct candidates *candidates, bool is_current)
 {
-    for (uint32_t i = 0; i < workload->vacancies_count; i++) {
+    const bool slots_differ = workload->has_own_data || admission_is_required(workload);
+    uint64_t tried_hash = 0;
+    for (uint32_t i = 0, tries = 0; i < workload->vacancies_count && tries < PREEMPTORS_MAX; i++) {
         const struct vacancy *vacancy = &workload->vacancies[i];
-        if (!vacancy_is_due(vacancy) ||
+        if (!vacancy_is_due(vacancy) || (vacancy->template_hash == tried_hash && !slots_differ) ||
             (vacancy->template_hash == workload->template_hash) != is_current)
             continue;
         version_auto_t version = {.spec = NULL};
         candidates_auto_t old = {.found = false};
-        if (version_of_template(ctx->view, workload, vacancy->template_hash, &version))
-            preempt_for(ctx, workload, &version, is_current ? candidates : &old, vacancy->ordinal,
-                        open_time(ctx->view, workload, vacancy));
-        return;
+        if (version_of_template(ctx->view, workload, vacancy->template_hash, &version) &&
+            !preempt_for(ctx, workload, &version, is_current ? candidates : &old, vacancy->ordinal,
+                         open_time(ctx->view, workload, vacancy)))
+            return;
+        tried_hash = vacancy->template_hash;
+        tries++;
     }
 }
 

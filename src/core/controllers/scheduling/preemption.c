@@ -319,28 +319,18 @@ static bool is_assigned(const struct reconcile_context *ctx,
     return false;
 }
 
-/* `spec` is that of the admitted pod. */
-static bool should_preempt_here(const struct reconcile_context *ctx,
-                                struct control_workload *workload,
-                                const struct model_workload *spec, struct candidates *candidates,
-                                uint32_t ordinal)
+/* Returns false if this node has a reason against the pod that no victim would remove. */
+static bool victims_help_here(struct preemptor *preemptor)
 {
-    struct control *control = ctx->control;
+    struct control *control = preemptor->ctx->control;
     char reason[PLACE_REASON_BYTES];
-    const struct model_priority priority = control_priority(ctx->view->store, spec->priority_class);
-    if (!priority.preempts || (!control->has_priorities && priority.value <= 0))
-        return false;
-    workload_schedule(control, workload, ctx->view->now.boot_ms + RETRY_MS);
-    preemptor_auto_t preemptor = preemptor_of(ctx, workload, spec, ordinal, NULL);
-    if (cheapest_node(&preemptor, candidates, ordinal) != control->config.node)
-        return false;
-    return place_allocator_fits(&control->allocator, spec, reason)
-               ? mark_obstacles(&preemptor, member_of(ctx->view, control->config.node)) ==
+    return place_allocator_fits(&control->allocator, preemptor->spec, reason)
+               ? mark_obstacles(preemptor, member_of(preemptor->ctx->view, control->config.node)) ==
                      OBSTACLE_ON_NODE
                : is_resolvable(bytes_of_string(reason));
 }
 
-void preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
+bool preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
                  const struct version *version, struct candidates *candidates, uint32_t ordinal,
                  boot_ms_t since_boot_ms)
 {
@@ -352,19 +342,26 @@ void preempt_for(const struct reconcile_context *ctx, struct control_workload *w
                              admission_is_required(workload);
     if (!may_outrank || !ctx->view->may_heal || ctx->view->leaving || ctx->view->pressure != NULL ||
         since_boot_ms == BOOT_MS_NEVER || is_assigned(ctx, workload, version->spec, ordinal))
-        return;
+        return false;
     if (ctx->view->now.boot_ms < since_boot_ms + PREEMPT_DELAY_MS) {
         workload_schedule(control, workload, since_boot_ms + PREEMPT_DELAY_MS);
-        return;
+        return false;
     }
     if (!admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted))
-        return;
+        return false;
     const bool is_own = admitted.spec != NULL;
-    if (should_preempt_here(ctx, workload, is_own ? admitted.spec : version->spec,
-                            is_own ? &own : candidates, ordinal) &&
+    const struct model_workload *spec = is_own ? admitted.spec : version->spec;
+    const struct model_priority priority = control_priority(ctx->view->store, spec->priority_class);
+    if (!priority.preempts || (!control->has_priorities && priority.value <= 0))
+        return false;
+    workload_schedule(control, workload, ctx->view->now.boot_ms + RETRY_MS);
+    preemptor_auto_t preemptor = preemptor_of(ctx, workload, spec, ordinal, NULL);
+    const uint64_t node = cheapest_node(&preemptor, is_own ? &own : candidates, ordinal);
+    if (node == control->config.node && victims_help_here(&preemptor) &&
         pod_assign(ctx, workload, ordinal, version->spec->template_hash,
                    &(struct assign_options){.round = true, .preempts = true}))
         candidates_add_replica(candidates, control->config.node);
+    return node == 0;
 }
 
 /* ---- Preempting local pods */

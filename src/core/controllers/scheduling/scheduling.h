@@ -44,8 +44,8 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms);
 /* Assigns the slot's pod of `version` to this node if it fits nowhere without preemption, and
  * preemption is cheapest here. Does nothing if the slot has a pod of that template that is neither
  * terminating nor moving. `candidates` are those of `version`, and the pod has been missing since
- * `since_boot_ms`. */
-void preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
+ * `since_boot_ms`. Returns true if it has compared the nodes, and found no victims. */
+bool preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
                  const struct version *version, struct candidates *candidates, uint32_t ordinal,
                  boot_ms_t since_boot_ms);
 /* Returns true if the pod is no longer waiting for preempted pods to exit. The first call stops
