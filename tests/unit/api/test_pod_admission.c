@@ -525,6 +525,22 @@ START_TEST(a_pod_without_victims_does_not_keep_its_sibling_from_preempting)
 }
 END_TEST
 
+START_TEST(a_pod_keeps_the_priority_of_a_deleted_class)
+{
+    use_node_with_hostname_label();
+    POST(CLASSES, "{'metadata':{'name':'high'},'value':9}");
+    POST(CLASSES, "{'metadata':{'name':'higher'},'value':10}");
+    POST(PODS, RIVAL("'priorityClassName':'higher',"));
+    POST(DEPLOYMENTS, PREEMPTOR);
+    call("DELETE", CLASSES "/higher", 200, "%s", "");
+    rig_turn(&rig, 3000);
+    assert_started(0, 0);
+    POST(CLASSES, "{'metadata':{'name':'higher'},'value':1}");
+    rig_turn(&rig, 3000);
+    assert_started(1, 1);
+}
+END_TEST
+
 START_TEST(no_client_writes_a_record)
 {
     hook("pods", "");
@@ -805,6 +821,7 @@ int main(void)
     tcase_add_test(tcase, a_new_label_affects_only_pods_that_have_no_node_yet);
     tcase_add_test(tcase, preemption_uses_what_each_pod_was_admitted_with);
     tcase_add_test(tcase, a_pod_without_victims_does_not_keep_its_sibling_from_preempting);
+    tcase_add_test(tcase, a_pod_keeps_the_priority_of_a_deleted_class);
     tcase_add_test(tcase, no_client_writes_a_record);
     tcase_add_test(tcase, a_record_admits_no_other_template_with_its_hash);
     tcase_add_test(tcase, a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash);

@@ -141,10 +141,17 @@ static void free_pairs(struct model_pairs *pairs)
     *pairs = (struct model_pairs){.items = NULL};
 }
 
+/* The deletion of a class, which is also how its value is changed, must not expose its pods. */
 static void profile_take_priority(struct control *control, const struct store *store,
                                   struct pod_profile *profile)
 {
-    profile->priority = control_priority(store, profile->priority_class).value;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    const int32_t value = control_priority(store, profile->priority_class).value;
+    if (value >= profile->priority || profile->priority_class[0] == '\0' ||
+        (model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, profile->priority_class) &&
+         store_object(store, model_key_format(&key, text)) != NULL))
+        profile->priority = value;
     control->has_priorities = control->has_priorities || profile->priority != 0;
 }
 
@@ -159,6 +166,7 @@ static struct pod_profile *profile_add(struct control_workload *workload,
     *profile =
         (struct pod_profile){.template_hash = assignment->template_hash,
                              .mutation = assignment->mutation,
+                             .priority = INT32_MIN,
                              .labels = model_pod_labels_of(spec, workload->uid, MODEL_ORDINAL_ANY)};
     profile->labels.pairs = copy_pairs(&spec->template_labels);
     profile->labels.workload_name = strrchr(workload->key, '/') + 1;
