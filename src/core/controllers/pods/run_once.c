@@ -270,8 +270,8 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
     if (object == NULL || (workload->spec->run.suspended && !permit->is_used) ||
         (!is_removed && node.presence != CONTROL_NODE_UNREACHABLE))
         return;
-    boot_ms_t end_boot_ms =
-        is_removed ? node.since_boot_ms + LEFT_MS : unreachable_deadline(workload, &node);
+    boot_ms_t end_boot_ms = is_removed ? node.since_boot_ms + LEFT_MS
+                                       : unreachable_deadline(workload->toleration_s, &node);
     if (view->now.boot_ms < end_boot_ms) {
         workload_schedule(ctx->control, workload, end_boot_ms);
         return;

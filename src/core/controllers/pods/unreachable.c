@@ -57,6 +57,7 @@ static void stop_deleted(const struct reconcile_context *ctx,
 struct unreachable_pod {
     struct pod_info pod_info;
     uint32_t ordinal;
+    uint64_t mutation;
 };
 
 struct unreachable_pods {
@@ -70,8 +71,8 @@ static bool note_unreachable(void *context, const struct store_assignment_brief 
     struct unreachable_pods *unreachable_pods = context;
     if (unreachable_pods->takes_all || assignment->awaited) {
         MEM_GROW(unreachable_pods->items, unreachable_pods->count, unreachable_pods->capacity);
-        unreachable_pods->items[unreachable_pods->count++] =
-            (struct unreachable_pod){pod_info_of(assignment), assignment->ordinal};
+        unreachable_pods->items[unreachable_pods->count++] = (struct unreachable_pod){
+            pod_info_of(assignment), assignment->ordinal, assignment->mutation};
     }
     return true;
 }
@@ -110,8 +111,10 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
                        const struct unreachable_pod *unreachable_pod)
 {
     const struct control_node node = node_find(ctx->view, unreachable_pod->pod_info.node);
-    boot_ms_t end_boot_ms = unreachable_deadline(workload, &node);
-    if (workload->deleted || workload->toleration_s == 0 || end_boot_ms == 0 ||
+    const uint32_t toleration_s = pod_toleration_s(
+        workload, unreachable_pod->pod_info.template_hash, unreachable_pod->mutation);
+    boot_ms_t end_boot_ms = unreachable_deadline(toleration_s, &node);
+    if (workload->deleted || toleration_s == 0 || end_boot_ms == 0 ||
         !is_wanted(ctx, workload, unreachable_pod))
         return false;
     if (workload->once.applies)
@@ -131,7 +134,7 @@ static void update_awaited(const struct reconcile_context *ctx, struct control_w
     store_each_assignment_brief_of(ctx->view->store, workload->uid, note_unreachable,
                                    &unreachable_pods);
     unreachable_pods.takes_all = true;
-    if (workload->toleration_s > 0)
+    if (profiles_may_await(workload))
         store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_unreachable,
                                              &unreachable_pods);
     for (size_t i = 0; i < unreachable_pods.count; i++) {
@@ -149,7 +152,7 @@ void unreachable_reconcile(const struct reconcile_context *ctx, struct control_w
     if (!ctx->control->may_await)
         return;
     update_awaited(ctx, workload);
-    if (workload->toleration_s > 0)
+    if (profiles_may_await(workload))
         stop_deleted(ctx, workload);
 }
 
@@ -163,7 +166,7 @@ static void note_tolerant(void *context, const uint8_t workload_uid[static 16])
 {
     struct tolerant *tolerant = context;
     struct control_workload *workload = workload_find(tolerant->control, workload_uid);
-    if (workload == NULL || workload->toleration_s == 0)
+    if (workload == NULL || !profiles_may_await(workload))
         return;
     for (size_t i = 0; i < tolerant->count; i++)
         if (tolerant->items[i] == workload)

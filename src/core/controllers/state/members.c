@@ -89,12 +89,11 @@ bool coordinates(const struct reconcile_context *ctx, const uint8_t uid[static 1
     return object != NULL && object_coordinator(ctx->view, object) == ctx->control->config.node;
 }
 
-boot_ms_t unreachable_deadline(const struct control_workload *workload,
-                               const struct control_node *node)
+boot_ms_t unreachable_deadline(uint32_t toleration_s, const struct control_node *node)
 {
     if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
         return 0;
-    return workload->toleration_s == TOLERATION_FOREVER
+    return toleration_s == TOLERATION_FOREVER
                ? BOOT_MS_NEVER
-               : node->since_boot_ms + (boot_ms_t)workload->toleration_s * 1000;
+               : node->since_boot_ms + (boot_ms_t)toleration_s * 1000;
 }

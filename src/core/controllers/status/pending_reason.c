@@ -99,18 +99,22 @@ static json_t *count_reasons(const struct control *control, const struct control
     return counts;
 }
 
-/* Appends a description of what a pod on the unreachable `node` is waiting for. */
+/* Appends a description of what a pod on an unreachable node is waiting for. */
 static void unreachable_describe(const struct control_view *view,
-                                 const struct control_workload *workload, uint64_t node,
-                                 struct buf *text)
+                                 const struct control_workload *workload,
+                                 const struct pod_info *pod, struct buf *text)
 {
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, pod->node, pod->pod_uid);
+    const uint32_t toleration_s = pod_toleration_s(workload, pod->template_hash,
+                                                   assignment != NULL ? assignment->mutation : 0);
     buf_append_text(text, "waiting for unreachable node ");
-    why_name_node(view, node, text);
-    if (workload->toleration_s == TOLERATION_FOREVER)
+    why_name_node(view, pod->node, text);
+    if (toleration_s == TOLERATION_FOREVER)
         buf_append_text(text, ", which the pod tolerates without a time limit");
     else
         buf_printf(text, "; the pod %s if the node does not return within %" PRIu32 " s",
-                   workload->once.applies ? "fails" : "is replaced", workload->toleration_s);
+                   workload->once.applies ? "fails" : "is replaced", toleration_s);
     buf_append_text(text, "; to stop waiting, delete the pod or use shoal node remove");
 }
 
@@ -224,7 +228,7 @@ const char *control_why(const struct control *control, const struct control_view
         else if (!best.present)
             describe_vacancy(control, view, workload, &slot, workload->template_hash, &why);
         else if (best.awaited)
-            unreachable_describe(view, workload, best.node, &why);
+            unreachable_describe(view, workload, &best, &why);
         else if (!is_ready)
             describe_assignment(view, &best, &why);
     }

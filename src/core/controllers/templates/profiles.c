@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "controllers/priority.h"
+#include "pods/unreachable.h"
 
 /* With more profiles than this, it is no cheaper to compare them than to visit the pods. */
 #define PROFILES_COMPARED_MAX 8
@@ -111,6 +112,57 @@ bool spec_has_required_rule(const struct model_workload *spec)
     return false;
 }
 
+/* ---- Tolerations of an unreachable node */
+
+/* Kubernetes' default tolerationSeconds for both taints. */
+#define ONCE_TOLERATION_S 300
+
+/* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
+static const struct model_toleration *find_toleration(const struct model_workload *spec,
+                                                      const char *taint)
+{
+    for (size_t i = 0; i < spec->tolerations_count; i++)
+        if (model_toleration_matches(&spec->tolerations[i], taint, "", MODEL_TAINT_NO_EXECUTE))
+            return &spec->tolerations[i];
+    return NULL;
+}
+
+uint32_t spec_toleration_s(const struct control_workload *workload,
+                           const struct model_workload *spec)
+{
+    const struct model_toleration *toleration =
+        find_toleration(spec, "node.kubernetes.io/unreachable");
+    if (toleration == NULL)
+        toleration = find_toleration(spec, "node.kubernetes.io/not-ready");
+    if (workload->controller->per_node) /* No other node could replace the pod. */
+        return 0;
+    if (toleration == NULL)
+        return workload->once.applies ? ONCE_TOLERATION_S : 0;
+    if (toleration->seconds <= 0)
+        return 0;
+    return toleration->seconds < TOLERATION_FOREVER ? (uint32_t)toleration->seconds
+                                                    : TOLERATION_FOREVER;
+}
+
+uint32_t pod_toleration_s(const struct control_workload *workload, uint64_t template_hash,
+                          uint64_t mutation)
+{
+    const struct pod_profile *profile = profile_find(workload, template_hash, mutation);
+    if (workload->once.applies || workload->controller->standalone)
+        return workload->toleration_s;
+    if (profile != NULL)
+        return profile->toleration_s;
+    return template_hash == workload->template_hash ? workload->toleration_s : 0;
+}
+
+bool profiles_may_await(const struct control_workload *workload)
+{
+    for (size_t i = 0; i < workload->profiles.count; i++)
+        if (workload->profiles.items[i]->toleration_s > 0)
+            return true;
+    return workload->toleration_s > 0;
+}
+
 /* ---- Creating and freeing */
 
 /* Copies the pairs and their strings into one allocation. */
@@ -167,6 +219,7 @@ static struct pod_profile *profile_add(struct control_workload *workload,
         (struct pod_profile){.template_hash = assignment->template_hash,
                              .mutation = assignment->mutation,
                              .priority = INT32_MIN,
+                             .toleration_s = spec_toleration_s(workload, spec),
                              .labels = model_pod_labels_of(spec, workload->uid, MODEL_ORDINAL_ANY)};
     profile->labels.pairs = copy_pairs(&spec->template_labels);
     profile->labels.workload_name = strrchr(workload->key, '/') + 1;
@@ -212,6 +265,7 @@ static struct pod_profile *profile_load(struct profiling *pass,
     }
     struct pod_profile *profile = profile_add(pass->workload, &version, pod);
     profile_take_priority(pass->control, pass->view->store, profile);
+    pass->control->may_await |= profile->toleration_s > 0;
     if (profile->spec != NULL || version.spec == &version.decoded)
         pass->control->run_bytes += parse_cost_bytes(version.body);
     pass->has_changed = true;

@@ -16,6 +16,7 @@ struct pod_profile {
     /* NULL unless the pods have required inter-pod rules or host ports. */
     struct model_workload *spec;
     int32_t priority;
+    uint32_t toleration_s;
     bool is_used;
     char priority_class[];
 };
@@ -51,6 +52,14 @@ struct pod_traits pod_traits_of_assignment(const struct control *control,
 bool profiles_may_match(const struct control_workload *workload, const struct model_pod_rule *rule,
                         const struct model_pod_labels *owner);
 bool spec_has_required_rule(const struct model_workload *spec); /* Accepts NULL. */
+
+/* These return how long a pod waits for its unreachable node (pods/unreachable.h). */
+uint32_t spec_toleration_s(const struct control_workload *workload,
+                           const struct model_workload *spec);
+uint32_t pod_toleration_s(const struct control_workload *workload, uint64_t template_hash,
+                          uint64_t mutation);
+/* Returns false if no pod of the workload would wait. O(profiles). */
+bool profiles_may_await(const struct control_workload *workload);
 
 /* Adds the missing profiles, marks those in use, and computes `ret_relabeled`. Returns true if a
  * profile is new or unused. O(assignments of the workload). */

@@ -16,7 +16,6 @@
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
-#include "pods/unreachable.h"
 #include "templates/retention.h"
 #include "workload/kept_slots.h"
 
@@ -109,39 +108,10 @@ static void mirrors_note_spec(struct control_workload *workload, struct bytes bo
     workload->orphans = deletion.marked && deletion.orphans && !workload->controller->standalone;
 }
 
-/* Kubernetes' default tolerationSeconds for both taints. */
-#define ONCE_TOLERATION_S 300
-
-/* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
-static const struct model_toleration *find_toleration(const struct model_workload *spec,
-                                                      const char *taint)
-{
-    for (size_t i = 0; i < spec->tolerations_count; i++)
-        if (model_toleration_matches(&spec->tolerations[i], taint, "", MODEL_TAINT_NO_EXECUTE))
-            return &spec->tolerations[i];
-    return NULL;
-}
-
-static uint32_t toleration_of(const struct control_workload *workload)
-{
-    const struct model_toleration *toleration =
-        find_toleration(workload->spec, "node.kubernetes.io/unreachable");
-    if (toleration == NULL)
-        toleration = find_toleration(workload->spec, "node.kubernetes.io/not-ready");
-    if (workload->controller->per_node) /* No other node could replace the pod. */
-        return 0;
-    if (toleration == NULL)
-        return workload->once.applies ? ONCE_TOLERATION_S : 0;
-    if (toleration->seconds <= 0)
-        return 0;
-    return toleration->seconds < TOLERATION_FOREVER ? (uint32_t)toleration->seconds
-                                                    : TOLERATION_FOREVER;
-}
-
 /* Sets the workload's toleration time from its spec, which must be decoded. */
 static void unreachable_note_spec(struct control *control, struct control_workload *workload)
 {
-    workload->toleration_s = toleration_of(workload);
+    workload->toleration_s = spec_toleration_s(workload, workload->spec);
     control->may_await = control->may_await || workload->toleration_s > 0;
 }
 

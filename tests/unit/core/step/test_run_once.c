@@ -164,6 +164,22 @@ START_TEST(only_a_matching_toleration_delays_the_replacement)
 }
 END_TEST
 
+START_TEST(an_old_pod_has_its_own_toleration)
+{
+    static const char *const tolerations[] = {"{operator: Exists}", ""};
+    start(3, false);
+    apply_deployment(tolerations[_i]);
+    apply(0, DEPLOYMENT,
+          "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {paused: true, "
+          "selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {"
+          "tolerations: [$], " CONTAINERS "}}}}",
+          tolerations[1 - _i]);
+    cluster_kill(&c, runner());
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(starts(), _i == 0 ? 1 : 2);
+}
+END_TEST
+
 START_TEST(banning_the_node_ends_the_wait)
 {
     start(3, false);
@@ -695,6 +711,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, NULL, end);
     tcase_add_loop_test(tcase, only_a_matching_toleration_delays_the_replacement, 0,
                         sizeof(matches) / sizeof(matches[0]));
+    tcase_add_loop_test(tcase, an_old_pod_has_its_own_toleration, 0, 2);
     tcase_add_test(tcase, banning_the_node_ends_the_wait);
     tcase_add_test(tcase, reinstalling_the_node_ends_the_wait);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_reinstalled);
