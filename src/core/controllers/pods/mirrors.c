@@ -19,6 +19,8 @@
 #define BIND_RETRY_MS 2000
 /* A new mirror may arrive this much earlier than the record of its node. */
 #define UNKNOWN_NODE_MS 600000
+/* How long a pod with finalizers that nothing replaces waits for its node, as in Kubernetes. */
+#define UNREPLACED_MS 300000
 
 /* Writes a Pod object, or deletes it if `body` is empty. Retries `workload` later on failure. */
 static bool write_pod(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -327,6 +329,41 @@ static bool has_lost_pod(const struct reconcile_context *ctx, const struct store
     return is_gone && !view->is_minority && coordinates(ctx, object->uid);
 }
 
+/* Returns true if the slot's next pod needs the mirror's name, and could run on another node. */
+static bool blocks_replacement(const struct control_view *view,
+                               const struct control_workload *owner,
+                               const struct model_mirror *mirror)
+{
+    struct volume_constraints place;
+    if (!owner->controller->has_stable_names || owner->spec == NULL)
+        return false;
+    volume_constraints(view, owner->spec, (uint32_t)mirror->slot, &place);
+    return !place.nowhere && place.node != mirror->node;
+}
+
+/* Returns true if this node should delete the pod of an unreachable node because it has finalizers.
+ * They keep the pod visible and its name taken, and their owners wait for it to terminate. */
+static bool must_finalize(const struct reconcile_context *ctx, struct control_workload *workload,
+                          const struct store_object *object, const struct model_mirror *mirror)
+{
+    const struct control_view *view = ctx->view;
+    const struct control_workload *owner = workload_find(ctx->control, mirror->workload_uid);
+    if (mirror->node == 0 || owner == NULL || owner->controller->per_node)
+        return false;
+    const struct control_node node = node_find(view, mirror->node);
+    if (node.presence != CONTROL_NODE_UNREACHABLE ||
+        !model_deletion_of(object->body).has_finalizers || !coordinates(ctx, object->uid))
+        return false;
+    workload_schedule(ctx->control, workload, view->now.boot_ms + RETRY_MS);
+    if (!view->may_heal || view->is_minority ||
+        store_assignment_of_pod(view->store, mirror->pod_uid) != NULL)
+        return false;
+    MEM_AUTO struct pod_info *pods =
+        slot_pods(view->store, workload_slot(owner, (uint32_t)mirror->slot));
+    return pods[0].present || blocks_replacement(view, owner, mirror) ||
+           view->now.boot_ms >= node.since_boot_ms + UNREPLACED_MS;
+}
+
 static void reconcile_standalone(const struct reconcile_context *ctx,
                                  struct control_workload *workload)
 {
@@ -345,7 +382,8 @@ static void reconcile_standalone(const struct reconcile_context *ctx,
         /* The release lost to a concurrent update of the mirror, after the pod had moved. */
         model_pod_mirror_release(object->body, mirror.workload_uid, &body);
         (void)write_pod(ctx, workload, workload->key, &body);
-    } else if (has_lost_pod(ctx, object, &mirror)) {
+    } else if (has_lost_pod(ctx, object, &mirror) ||
+               must_finalize(ctx, workload, object, &mirror)) {
         (void)write_pod(ctx, workload, workload->key, &body);
     }
 }

@@ -11,6 +11,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/adoption.h"
+#include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
 #include "model/validation/canonical.h"
 #include "shoal/pod_objects.h"
@@ -222,6 +223,30 @@ START_TEST(a_mirror_outlives_an_unreachable_node)
     cluster_run(&c, 60000);
     EXPECT_PODS(4, 3);
     ck_assert(cluster_has(&c, 0, chosen.key));
+}
+END_TEST
+
+static void set_finalizers(json_t *finalizers)
+{
+    json_auto_t *pod = model_body_parse(get(chosen.key).body);
+    (void)json_object_set_new(json_object_get(pod, "metadata"), "finalizers", finalizers);
+    char *text = json_dumps(pod, JSON_COMPACT | JSON_SORT_KEYS);
+    (void)cluster_write(&c, 0, CORE_APPLY, chosen.key, text, CORE_ACK_LOCAL, 0);
+    free(text);
+    settle();
+}
+
+START_TEST(a_lost_pod_with_a_finalizer_terminates)
+{
+    put(workloads[_i].key, workloads[_i].manifest);
+    settle();
+    store_mirror();
+    set_finalizers(json_pack("[s]", "example.com/f"));
+    cluster_kill(&c, chosen.peer);
+    cluster_run(&c, 20000);
+    ck_assert(model_deletion_of(get(chosen.key).body).marked);
+    set_finalizers(json_array());
+    EXPECT_PODS(4, 3);
 }
 END_TEST
 
@@ -551,6 +576,7 @@ int main(void)
                         WORKLOADS);
     tcase_add_test(tcase, what_a_pod_owns_is_deleted_with_it);
     tcase_add_test(tcase, a_mirror_outlives_an_unreachable_node);
+    tcase_add_loop_test(tcase, a_lost_pod_with_a_finalizer_terminates, 0, WORKLOADS);
     tcase_add_loop_test(tcase, a_released_pod_keeps_running_and_is_replaced, 0, ORPHANERS);
     tcase_add_test(tcase, a_replica_set_adopts_and_releases_a_pod);
     tcase_add_test(tcase, a_deployment_replaces_the_pods_of_an_adopted_replica_set);
