@@ -209,6 +209,22 @@ START_TEST(a_sidecar_is_injected)
 }
 END_TEST
 
+START_TEST(a_pod_keeps_its_mutation_while_it_outlives_its_workload)
+{
+    char url[200];
+    patch = SIDECAR("") "," ADD("/metadata/labels/mesh", "'on'");
+    hook("pods", "");
+    POST(workloads[_i].url, workloads[_i].body);
+    rig.pods_linger = true;
+    (void)snprintf(url, sizeof(url), "%s/w?propagationPolicy=Background", workloads[_i].url);
+    call("DELETE", url, 200, "%s", "");
+    for (int i = 0; i < 3; i++) {
+        ASSERT_SHOWS(PODS "?labelSelector=mesh%3Don", "proxy:1");
+        rig_turn(&rig, 5000);
+    }
+}
+END_TEST
+
 START_TEST(a_policy_denies_the_pods_of_a_workload)
 {
     require("size(object.spec.containers) > 1");
@@ -805,6 +821,8 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_sidecar_is_injected, 0, WORKLOADS_COUNT);
+    tcase_add_loop_test(tcase, a_pod_keeps_its_mutation_while_it_outlives_its_workload, 0,
+                        WORKLOADS_COUNT);
     tcase_add_loop_test(tcase, a_policy_denies_the_pods_of_a_workload, 0, WORKLOADS_COUNT);
     tcase_add_test(tcase, a_workload_that_nothing_matches_needs_no_admission);
     tcase_add_loop_test(tcase, a_dead_webhook_does_not_stop_a_replacement, 0, 2);
