@@ -3,6 +3,7 @@
 #include "lookup/lookup.h"
 #include "model/pod/mirror.h"
 #include "read.h"
+#include "shoal/pod_objects.h"
 
 static void respond_placement(struct api_request *request, const uint8_t workload_uid[static 16],
                               const struct wire_assignment *pod)
@@ -26,7 +27,8 @@ void why_handle(struct api_request *request, const struct resource_path *path)
     else if (model_key_of(&key, path->kind, path->namespace_name, path->name) &&
              core_object(api->host.core, model_key_format(&key, text), &object))
         respond_placement(request,
-                          path->kind->standalone && model_pod_mirror_read(object.body, &mirror)
+                          path->kind->standalone && model_pod_mirror_read(object.body, &mirror) &&
+                                  !core_pod_is_pending(api->host.core, object.uid)
                               ? mirror.workload_uid
                               : object.uid,
                           NULL);

@@ -504,6 +504,18 @@ START_TEST(a_new_label_affects_only_pods_that_have_no_node_yet)
 }
 END_TEST
 
+START_TEST(a_pending_pod_is_explained_with_its_own_template)
+{
+    char url[500];
+    POST(DEPLOYMENTS, WORKLOAD(SELECTOR, "'nodeSelector':{'no':'where'},"));
+    call("PATCH", DEPLOYMENTS "/w", 200,
+         "{'spec':{'paused':true,'template':{'spec':{'nodeSelector':null}}}}");
+    (void)snprintf(url, sizeof(url), "%s/why", first_of(PODS));
+    ASSERT_SHOWS(url, "\"fits\":false");
+    ASSERT_SHOWS(DEPLOYMENTS "/w/why", "\"fits\":false");
+}
+END_TEST
+
 START_TEST(preemption_uses_what_each_pod_was_admitted_with)
 {
     use_node_with_hostname_label();
@@ -837,6 +849,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_is_bound_to_a_missing_node_is_replaced);
     tcase_add_loop_test(tcase, affinity_uses_what_each_pod_was_admitted_with, 0, 2);
     tcase_add_test(tcase, a_new_label_affects_only_pods_that_have_no_node_yet);
+    tcase_add_test(tcase, a_pending_pod_is_explained_with_its_own_template);
     tcase_add_test(tcase, preemption_uses_what_each_pod_was_admitted_with);
     tcase_add_test(tcase, a_pod_without_victims_does_not_keep_its_sibling_from_preempting);
     tcase_add_test(tcase, a_pod_keeps_the_priority_of_a_deleted_class);

@@ -187,19 +187,27 @@ static json_t *show_slot(const struct reconcile_context *ctx,
     json_t *slot = json_pack(
         "{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready",
         pod_info->present && (pod_info->ready || pod_info_is_finished(pod_info)), "reason",
-        control_why(ctx->control, ctx->view, workload->uid, ordinal, why, sizeof(why)));
+        pod_info->ready
+            ? ""
+            : control_why(ctx->control, ctx->view, workload->uid, ordinal, why, sizeof(why)));
     if (pod_info->present)
         add_pod_info(ctx->view, pod_info, slot);
     return slot;
 }
 
 static void explain_slot(const struct reconcile_context *ctx,
-                         const struct control_workload *workload, const struct model_workload *spec,
-                         const struct pod_info *pod_info, uint32_t ordinal, json_t *slot)
+                         const struct control_workload *workload, const struct pod_info *pod_info,
+                         uint32_t ordinal, json_t *slot)
 {
+    const uint64_t hash =
+        pod_info->template_hash != 0 ? pod_info->template_hash : workload->template_hash;
+    version_auto_t version = {.spec = NULL};
+    if (!version_of_template(ctx->view, workload, hash, &version) &&
+        !version_current(ctx->view, workload, &version))
+        return;
     struct explanation explanation = {.ctx = ctx,
                                       .workload = workload,
-                                      .spec = spec,
+                                      .spec = version.spec,
                                       .slot.ordinal = ordinal,
                                       .pod_info = *pod_info};
     buf_auto_t next = BUF_INIT;
@@ -221,10 +229,25 @@ static json_t *show_idle(uint32_t ordinal, const char *why)
     return json_pack("{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready", false, "reason", why);
 }
 
+static json_t *show_pending(const struct reconcile_context *ctx,
+                            const struct control_workload *workload,
+                            const struct pending_pod *pending, bool has_nodes)
+{
+    char why[512];
+    const struct model_mirror *mirror = &pending->mirror;
+    const uint32_t ordinal = workload->controller->per_node ? 0 : (uint32_t)mirror->slot;
+    json_t *slot = show_idle(
+        ordinal, control_why(ctx->control, ctx->view, mirror->pod_uid, 0, why, sizeof(why)));
+    (void)json_object_set_new(slot, "pod", json_string(strrchr(pending->key, '/') + 1));
+    if (has_nodes && !workload->controller->per_node)
+        explain_slot(ctx, workload, &(struct pod_info){.template_hash = mirror->template_hash},
+                     ordinal, slot);
+    return slot;
+}
+
 /* Lists the slots, with those that are not ready first. */
 static json_t *list_slots(const struct reconcile_context *ctx,
-                          const struct control_workload *workload,
-                          const struct model_workload *spec, const struct workload_view *view)
+                          const struct control_workload *workload, const struct workload_view *view)
 {
     json_t *slots = json_array();
     MEM_AUTO struct slot_action *actions = controller_actions(workload->controller, view, NULL);
@@ -233,13 +256,21 @@ static json_t *list_slots(const struct reconcile_context *ctx,
              i++) {
             const struct pod_info *pod_info = &view->slots[i].best;
             const char *idle = pod_info->present ? NULL : actions[i].idle;
-            if (view->slots[i].given_up || (is_healthy(pod_info) || idle != NULL) != (healthy == 1))
+            const struct pending_pod *pending =
+                view->nodes == NULL && idle == NULL
+                    ? pending_in_slot(ctx->control, ctx->view->store, workload, i)
+                    : NULL;
+            if (pending != NULL && healthy == 0)
+                (void)json_array_append_new(
+                    slots, show_pending(ctx, workload, pending, json_array_size(slots) == 0));
+            if (view->slots[i].given_up || (pending != NULL && !pod_info->present) ||
+                (is_healthy(pod_info) || idle != NULL) != (healthy == 1))
                 continue;
             json_t *slot = idle != NULL
                                ? show_idle(i, idle)
                                : show_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i);
             if (json_array_size(slots) == 0 && idle == NULL)
-                explain_slot(ctx, workload, spec, pod_info, view->nodes != NULL ? 0 : i, slot);
+                explain_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i, slot);
             (void)json_array_append_new(slots, slot);
         }
     return slots;
@@ -253,21 +284,27 @@ json_t *control_explain(struct control *control, const struct control_view *view
     struct version version = {.spec = NULL};
     struct workload_view workload_view;
     json_t *slots = NULL;
+    const struct pending_pod *pending = workload != NULL ? workload->pending : NULL;
+    if (pending != NULL)
+        workload = workload_find(control, pending->mirror.workload_uid);
     if (workload == NULL || !version_current(view, workload, &version))
         return json_array();
     workload_view_init(control, view, workload, version.spec, &workload_view);
     uint32_t ordinal = pod != NULL ? pod->slot.ordinal : 0;
-    if (pod == NULL) {
-        slots = list_slots(&ctx, workload, version.spec, &workload_view);
+    if (pending != NULL) {
+        slots = json_pack("[o]", show_pending(&ctx, workload, pending, true));
+    } else if (pod == NULL) {
+        slots = list_slots(&ctx, workload, &workload_view);
     } else {
         struct pod_info pod_info = {.present = true,
                                     .ready = pod->ready,
                                     .moves = pod->wants_move,
                                     .state = pod->state,
+                                    .template_hash = pod->template_hash,
                                     .node = pod->node};
         memcpy(pod_info.pod_uid, pod->pod_uid, sizeof(pod_info.pod_uid));
         json_t *slot = show_slot(&ctx, workload, &pod_info, ordinal);
-        explain_slot(&ctx, workload, version.spec, &pod_info, ordinal, slot);
+        explain_slot(&ctx, workload, &pod_info, ordinal, slot);
         slots = json_pack("[o]", slot);
     }
     workload_view_fini(&workload_view);
