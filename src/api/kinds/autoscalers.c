@@ -60,6 +60,22 @@ static bool is_of_rival(struct api *api, const struct core_object *autoscaler,
            core_object(api->host.core, owners[0].key, &rival);
 }
 
+static void show_limit(const char *limit, wall_ms_t since_wall_ms, json_t *status)
+{
+    static const char *const reasons[][2] = {
+        {"DesiredWithinRange", "the desired count is within the acceptable range"},
+        {"TooManyReplicas", "the desired count is above maxReplicas"},
+        {"TooFewReplicas", "the desired count is below minReplicas"},
+        {"ScaleUpLimit", "the desired count is rising faster than behavior.scaleUp allows"},
+        {"ScaleDownLimit", "the desired count is falling faster than behavior.scaleDown allows"},
+    };
+    size_t at = sizeof(reasons) / sizeof(reasons[0]) - 1;
+    while (at > 0 && strcmp(limit, reasons[at][0]) != 0)
+        at--;
+    (void)present_condition(status, "ScalingLimited", at > 0, reasons[at][0], reasons[at][1],
+                            since_wall_ms);
+}
+
 static void show_decision(struct api *api, const struct core_object *decision, json_t *status)
 {
     json_auto_t *json = present_body(api, decision);
@@ -71,6 +87,8 @@ static void show_decision(struct api *api, const struct core_object *decision, j
         status, "ScalingActive", failure == NULL,
         failure == NULL ? "ValidMetricFound" : buf_text(&reason), field_text(json, "spec.reason"),
         (wall_ms_t)field_number(failure, "since", (int64_t)decision->created_wall_ms));
+    if (failure == NULL)
+        show_limit(field_text(json, "spec.limit"), decision->created_wall_ms, status);
 }
 
 /* Fills in the autoscaler's status from `target`, the Scale of the scaled object. Only a failed

@@ -47,7 +47,8 @@ void diagnose_autoscaler(struct problem_scan *scan, const struct core_object *ob
     json_auto_t *status = autoscaler_status(scan->api, object);
     const json_t *condition = field_find(field_at(status, "conditions"), "status", "False");
     const char *reason = field_text(condition, "reason");
-    if (condition == NULL || strcmp(reason, "ScalingDisabled") == 0)
+    if (condition == NULL || strcmp(reason, "ScalingDisabled") == 0 ||
+        strcmp(field_text(condition, "type"), "ScalingLimited") == 0)
         return;
     base.hint = strcmp(reason, "FailedGetScale") == 0 || strcmp(reason, "AmbiguousSelector") == 0
                     ? HINT_AUTOSCALER_TARGET

@@ -132,6 +132,35 @@ START_TEST(the_next_decision_enforces_the_bounds)
 }
 END_TEST
 
+static void report_metric(const char *value)
+{
+    call("GET", AUTOSCALERS "/h", NULL, NULL);
+    json_auto_t *report = json_pack(
+        "{s:s, s:O, s:[[s, s]]}", "autoscaler", "horizontalpodautoscalers.autoscaling/default/h",
+        "metric", json_array_get(field_at(response.json, "spec.metrics"), 0), "values", "", value);
+    rig_step(&rig, &(struct event){.kind = EVENT_METRIC, .metric = report});
+}
+
+START_TEST(a_limit_is_a_condition_and_no_problem)
+{
+    static const char *const cases[][2] = {{"1", "DesiredWithinRange"}, {"50", "TooManyReplicas"}};
+    apply("replicas: 2");
+    autoscale("h", "maxReplicas: 2" EXTERNAL);
+    for (size_t i = 0; i < 2; i++) {
+        for (int step = 0; step < 5; step++) {
+            report_metric(cases[i][0]);
+            pass(15);
+        }
+        call("GET", AUTOSCALERS "/h", NULL, NULL);
+        const json_t *limited =
+            field_find(field_at(response.json, "status.conditions"), "type", "ScalingLimited");
+        ck_assert_str_eq(field_text(limited, "reason"), cases[i][1]);
+        call("GET", "/shoal/v1/problems", NULL, NULL);
+        ck_assert_ptr_null(strstr(response.text, "cannot scale"));
+    }
+}
+END_TEST
+
 START_TEST(other_edits_keep_the_decision)
 {
     given_a_decision_of_four();
@@ -222,6 +251,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, the_stored_count_can_be_chosen_again, 0, 9);
     tcase_add_test(tcase, the_next_decision_enforces_the_bounds);
+    tcase_add_test(tcase, a_limit_is_a_condition_and_no_problem);
     tcase_add_test(tcase, other_edits_keep_the_decision);
     tcase_add_test(tcase, only_a_count_wakes_an_idle_workload);
     tcase_add_loop_test(tcase, the_count_outlives_the_autoscaler, 0, 3);

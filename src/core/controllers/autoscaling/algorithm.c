@@ -136,6 +136,15 @@ static uint32_t pace(const struct scaling_history *history, const struct scaling
     return limit > current ? current : limited(limit, wanted, UINT32_MAX);
 }
 
+static const char *limit_of(const struct scaling_spec *spec, uint32_t needed, uint32_t allowed)
+{
+    if (needed > allowed)
+        return allowed == spec->replicas_max ? "TooManyReplicas" : "ScaleUpLimit";
+    if (needed < allowed)
+        return allowed == spec->replicas_min ? "TooFewReplicas" : "ScaleDownLimit";
+    return NULL;
+}
+
 uint32_t scaling_decide(struct scaling_history *history, const struct scaling_spec *spec,
                         boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal)
 {
@@ -143,7 +152,8 @@ uint32_t scaling_decide(struct scaling_history *history, const struct scaling_sp
      * same applies after any node has woken the target. */
     if (history->proposals_count == 0 || (history->decided == 0 && current > 0))
         note_proposal(history, now_boot_ms, current);
-    uint32_t wanted = stabilize(history, spec, now_boot_ms, current, proposal);
+    const uint32_t needed = stabilize(history, spec, now_boot_ms, current, proposal);
+    uint32_t wanted = needed;
     note_proposal(history, now_boot_ms, proposal);
     if (wanted != current)
         wanted =
@@ -156,5 +166,6 @@ uint32_t scaling_decide(struct scaling_history *history, const struct scaling_sp
         history->changes_count += history->changes_count < SCALING_CHANGES_MAX;
     }
     history->decided = wanted;
+    history->limit = limit_of(spec, needed, wanted);
     return wanted;
 }

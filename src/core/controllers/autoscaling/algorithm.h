@@ -63,7 +63,10 @@ struct scaling_history {
         int64_t by;                 /* The change in replicas. */
     } changes[SCALING_CHANGES_MAX]; /* Ring buffer of recent scaling changes. */
     size_t changes_count, changes_next;
-    uint32_t decided;  /* The last result of `scaling_decide`. */
+    uint32_t decided; /* The last result of `scaling_decide`. */
+    /* What kept that result from the stabilized proposal, as a reason of ScalingLimited; or NULL.
+     */
+    const char *limit;
     bool was_starting; /* The last argument of `scaling_awaits_start`, and since when. */
     boot_ms_t starting_boot_ms;
 };

@@ -342,8 +342,9 @@ static void decide(const struct object_view *view, const struct object_writer *w
         proposal == 0 && current > 0)
         proposal = 1;
     decision.replicas = scaling_decide(history, &scaling, view->now.boot_ms, current, proposal);
+    decision.limit = history->limit;
     if (decision.reason[0] == '\0')
-        decision.reason = reason_of(decision.replicas, current);
+        decision.reason = reason_of(decision.limit != NULL ? proposal : decision.replicas, current);
     if (decision.replicas == 0)
         decision.node = readiness.ready_node;
     decision_write(writer, view->object, target->object, &decision, current);

@@ -10,8 +10,9 @@ struct decision {
     uint32_t replicas;
     uint32_t from_replicas; /* The count of a custom object before the decision; otherwise 0. */
     const char *reason;
-    json_t *metrics; /* The metrics as shown to users; may be NULL. */
-    uint64_t node;   /* See `model_decided_node`. */
+    const char *limit; /* See `struct scaling_history`. */
+    json_t *metrics;   /* The metrics as shown to users; may be NULL. */
+    uint64_t node;     /* See `model_decided_node`. */
     /* The type of a metric without which the autoscaler cannot work, and a MODEL_CAUSE; or NULL. */
     const char *failed_type, *cause;
 };

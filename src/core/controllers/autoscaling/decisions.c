@@ -69,12 +69,12 @@ static json_t *decision_spec(const struct decision *decision, struct bytes targe
                   earlier = field_number(before, "spec.basis", 0);
     const int64_t basis = earlier > known && earlier >= MODEL_BASIS_ORDERED_MIN ? earlier : known;
     (void)snprintf(node, sizeof(node), "%016" PRIx64, decision->node);
-    return json_pack("{s:I, s:I, s:s, s:O*, s:s*, s:o*}", "replicas",
+    return json_pack("{s:I, s:I, s:s, s:O*, s:s*, s:o*, s:s*}", "replicas",
                      (json_int_t)decision->replicas, is_custom ? "fromReplicas" : "basis",
                      (json_int_t)(is_custom ? decision->from_replicas : basis), "reason",
                      decision->reason, "currentMetrics", decision->metrics, "node",
                      decision->node != 0 ? node : NULL, "failure",
-                     decision_failure(decision, before, now_wall_ms));
+                     decision_failure(decision, before, now_wall_ms), "limit", decision->limit);
 }
 
 static bool differ_at(const json_t *a, const json_t *b, const char *path)
@@ -88,7 +88,7 @@ static bool needs_refresh(const struct control_view *view, uint64_t before_hlc,
                           const json_t *before, const json_t *after)
 {
     return differ_at(before, after, "spec.replicas") || differ_at(before, after, "spec.basis") ||
-           differ_at(before, after, "spec.failure") ||
+           differ_at(before, after, "spec.failure") || differ_at(before, after, "spec.limit") ||
            differ_at(before, after, "metadata.ownerReferences") ||
            (differ_at(before, after, "spec.currentMetrics") &&
             store_written_wall_ms(view->store, view->now, before_hlc) + SHOW_AGAIN_MS <=

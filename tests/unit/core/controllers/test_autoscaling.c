@@ -66,6 +66,7 @@ START_TEST(scale_up_adds_four_or_doubles)
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         replicas = scaling_decide(&history, &spec, (i + 1) * SCALING_STEP_MS, replicas, 100);
         ck_assert_uint_eq(replicas, steps[i]);
+        ck_assert_str_eq(history.limit, i < 2 ? "ScaleUpLimit" : "TooManyReplicas");
     }
 }
 END_TEST
