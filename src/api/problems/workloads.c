@@ -12,6 +12,7 @@
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"
 #include "scan.h"
+#include "shoal/pod_objects.h"
 
 /* How long a new pod may take to pull its image and become Ready. */
 #define STARTUP_MS (HOLD_LONG_S * 1000)
@@ -128,9 +129,11 @@ void diagnose_assignments(struct problem_scan *scan)
     core_each_assignment_after(scan->api->host.core, &after, visit_assignment, scan);
 }
 
-/* Diagnoses a standalone Pod that is on no node. */
+/* Diagnoses a standalone Pod that is on no node. A workload reports its own Pending pods. */
 void diagnose_pod(struct problem_scan *scan, const struct core_object *object, struct finding base)
 {
+    if (core_pod_is_pending(scan->api->host.core, object->uid))
+        return;
     base.down_node = scan_outage_after(scan, object);
     add_pod(scan, pods_present_unassigned(scan->api, object), base);
 }

@@ -148,6 +148,7 @@ START_TEST(replicas_that_fit_nowhere_are_grouped_by_reason)
     const char *summary = field_text(expect_problem(WEB_KEY "Unschedulable"), "summary");
     ck_assert_msg(strstr(summary, "deployment.apps/web slot 0,1: 0/1 nodes") != NULL, "%s",
                   summary);
+    ck_assert_uint_eq(items_count(), 1);
     again("POST", PODS,
           "{\"metadata\":{\"name\":\"p\"},\"spec\":" POD_SPEC ",\"nodeSelector\":{\"a\":\"b\"}}}",
           201);
