@@ -9,9 +9,14 @@
 #include "base/minmax.h"
 #include "changes/changes.h"
 #include "lookup/lookup.h"
+#include "shoal/pod_objects.h"
 
 /* Long enough for a controller to find the pod in its cache after the event. */
 #define TERMINATING_MS 1000
+/* A busy controller needs longer. A StatefulSet's replacement waits about this long for its lease.
+ */
+#define STATEFUL_MS 10000
+#define RECHECK_MS  250
 /* Further pods disappear at once. */
 #define LOST_PODS_MAX 4096
 
@@ -76,23 +81,38 @@ static bool is_lost_unannounced(const struct wire_assignment *assignment)
            assignment->state != WIRE_ASSIGNMENT_STATE_RELEASED;
 }
 
+static bool has_started_namesake(struct api *api, const char *key, const struct wire_slot *slot)
+{
+    struct wire_assignment namesake;
+    return pods_in_slot(api, slot, strrchr(key, '/') + 1, &namesake) &&
+           namesake.state != WIRE_ASSIGNMENT_STATE_INTENT;
+}
+
+static bool lost_pod_stays(struct api *api, const struct lost_pod *pod, boot_ms_t now_boot_ms)
+{
+    struct model_key workload;
+    return now_boot_ms < pod->latest_boot_ms &&
+           core_workload_key(api->host.core, pod->slot.workload_uid, &workload) &&
+           !has_started_namesake(api, pod->key, &pod->slot);
+}
+
 bool lost_pods_withhold(struct api *api, const char *key, enum effect_change change,
                         const struct wire_assignment *assignment)
 {
     struct lost_pods *lost = api->lost_pods;
-    struct wire_assignment namesake;
     if (lost_pods_find_key(api, key) != NULL)
         return true;
     if (change != EFFECT_VANISHED || !is_lost_unannounced(assignment) ||
         (lost != NULL && lost->count == LOST_PODS_MAX))
         return false;
-    if (pods_in_slot(api, &assignment->slot, strrchr(key, '/') + 1, &namesake) &&
-        namesake.state != WIRE_ASSIGNMENT_STATE_INTENT)
+    if (has_started_namesake(api, key, &assignment->slot))
         return false; /* Clients may already know that pod by this name. */
     const struct instant now = api_now(api);
     struct lost_pod pod = {.key = mem_strdup(key),
                            .slot = assignment->slot,
                            .due_boot_ms = now.boot_ms + TERMINATING_MS};
+    if (bytes_have_prefix(assignment->workload_key, "statefulsets.apps/"))
+        pod.latest_boot_ms = now.boot_ms + STATEFUL_MS;
     encode_terminating(*assignment, now.wall_ms, &pod.assignment);
     if (lost == NULL) {
         lost = api->lost_pods = MEM_NEW(struct lost_pods);
@@ -123,6 +143,8 @@ void lost_pods_tick(struct api *api)
             mem_free(pod.key);
             continue;
         }
+        if (pod.due_boot_ms <= now_boot_ms && lost_pod_stays(api, &pod, now_boot_ms))
+            pod.due_boot_ms = now_boot_ms + RECHECK_MS;
         if (pod.due_boot_ms <= now_boot_ms) {
             change_note_pod(api, pod.key, EFFECT_VANISHED, bytes_of_buf(&pod.assignment),
                             &pod.slot);

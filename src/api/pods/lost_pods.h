@@ -10,6 +10,7 @@ struct lost_pod {
     struct wire_slot slot;
     struct buf assignment; /* Encoded. Empty while the pod's deletion is being reported. */
     boot_ms_t due_boot_ms;
+    boot_ms_t latest_boot_ms; /* It may stay until then, while no pod starts with its name. */
 };
 
 /* Processes a change of the pod `key`. Returns true if the change must not be reported. */

@@ -269,6 +269,46 @@ START_TEST(the_pod_of_a_lost_node_terminates_before_it_disappears)
 }
 END_TEST
 
+START_TEST(the_lost_pod_of_a_statefulset_terminates_for_longer)
+{
+    static const char key[] = "statefulsets.apps/default/s";
+    struct core_member peer = {.evictable = false};
+    struct core_object set;
+    struct wire_assignment pod;
+    buf_auto_t record = BUF_INIT;
+    rig_store(&rig, key,
+              "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\","
+              "\"metadata\":{\"name\":\"s\",\"namespace\":\"default\"},\"spec\":{\"replicas\":0}}");
+    ck_assert(core_object(rig.core, key, &set));
+    wire_assignment_init(&pod);
+    memcpy(pod.slot.workload_uid, set.uid, sizeof(set.uid));
+    pod.node = PEER_NODE;
+    pod.node_generation = pod.seq = pod.template_hash = pod.pod_uid[0] = 1;
+    pod.object_generation = set.version.hlc - 1;
+    pod.created_wall_ms = set.created_wall_ms;
+    pod.workload_key = bytes_of_string(key);
+    pod.pod_name = bytes_of_string("s-0");
+    pod.state = WIRE_ASSIGNMENT_STATE_RUNNING;
+    wire_put_assignment(&record, &pod);
+    deliver(&record);
+    for (uint32_t i = 1; i <= 30; i++) { /* A pod without a template is hidden at first. */
+        hear_from_peer(1, i);
+        rig_turn(&rig, 200);
+    }
+    request("GET", PODS "/s-0", NULL, 200);
+    for (int i = 0; !peer.evictable; i++) {
+        ck_assert_int_lt(i, 1000);
+        rig_turn(&rig, 100);
+        ck_assert(core_member(rig.core, PEER_NODE, &peer));
+    }
+    rig_turn(&rig, 9000);
+    request("GET", PODS "/s-0", NULL, 200);
+    ck_assert_ptr_nonnull(field_at(response.json, "metadata.deletionTimestamp"));
+    rig_turn(&rig, 2000);
+    request("GET", PODS "/s-0", NULL, 404);
+}
+END_TEST
+
 START_TEST(a_budget_counts_the_two_pods_of_a_moving_replica_once)
 {
     rig_store(&rig, "poddisruptionbudgets.policy/default/b",
@@ -406,6 +446,7 @@ int main(void)
     tcase_add_test(tcase, a_late_pod_gives_its_workload_a_new_revision);
     tcase_add_test(tcase, the_pod_of_a_lost_node_is_added_when_that_node_restarts);
     tcase_add_loop_test(tcase, the_pod_of_a_lost_node_terminates_before_it_disappears, 0, 2);
+    tcase_add_test(tcase, the_lost_pod_of_a_statefulset_terminates_for_longer);
     tcase_add_test(tcase, a_budget_counts_the_two_pods_of_a_moving_replica_once);
     tcase_add_test(tcase, a_pod_that_ends_while_hidden_is_never_reported);
     tcase_add_test(tcase, a_pod_is_not_hidden_for_long);
