@@ -334,7 +334,8 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
                         const struct workload_view *view, const struct slot_action *actions)
 {
     const uint64_t current = workload->template_hash;
-    bool has_old_base = false, wants_old = view->pods.updated < view->pods.active;
+    bool has_old_base = false, all_have_served = true;
+    bool wants_old = view->pods.updated < view->pods.active;
     if (!workload->controller->keeps_templates)
         return;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
@@ -342,6 +343,7 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
         if (view->slots[i].given_up)
             continue;
         has_old_base |= base.template_hash != 0 && base.template_hash != current;
+        all_have_served &= base.template_hash == current && base.has_served;
         wants_old |= actions[i].base != 0 || actions[i].target != current;
         base.next_hash = actions[i].target != base.template_hash ? actions[i].target : 0;
         base.keeps_next = view->slots[i].base_fails;
@@ -357,7 +359,7 @@ void bases_note_actions(const struct reconcile_context *ctx, struct control_work
     /* A node that knows of no old pod may just have missed it, so that alone ends no rollout. */
     const bool is_certain =
         rollout_complete(view) || workload->was_empty ||
-        (workload->is_rolling && (!has_old_base || view->spec->strategy.recreate) &&
+        (workload->is_rolling && (all_have_served || view->spec->strategy.recreate) &&
          !workload->controller->has_stable_names);
     workload->was_empty = view->spec->replicas == 0;
     if (wants_old || !is_certain || view->spec->paused)
