@@ -224,6 +224,7 @@ struct control_workload {
     boot_ms_t heal_since_boot_ms;
     /* Since when it has left this node's free capacity to a pod of higher priority; or 0. */
     boot_ms_t yields_since_boot_ms;
+    boot_ms_t base_lost_boot_ms; /* When the latest vacancy of a working old pod opened, or 0. */
     struct old_template *old_templates; /* A list; see templates/retention.h. */
     boot_ms_t stable_save_boot_ms;      /* When this node writes the record of `stable`, or 0. */
     struct control_deaths deaths;

@@ -1,5 +1,6 @@
 /* Turns what a controller wants for each slot into the list of pods that are missing. */
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "scheduling.h"
 
 bool workload_may_overlap(const struct control_workload *workload)
@@ -100,6 +101,15 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
     mem_free(workload->vacancies);
     workload->vacancies = list.items;
     workload->vacancies_count = (uint32_t)list.count;
+    workload->base_lost_boot_ms = 0;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct vacancy *vacancy = &list.items[i];
+        if (vacancy->is_base && vacancy_is_due(vacancy) &&
+            slots[vacancy->ordinal].base_has_served &&
+            workload->slots[vacancy->ordinal].was_assigned)
+            workload->base_lost_boot_ms =
+                max_u64(workload->base_lost_boot_ms, vacancy->since_boot_ms);
+    }
     if (list.has_new)
         deaths_note(ctx, workload);
 }

@@ -22,9 +22,15 @@ static boot_ms_t open_time(const struct control_view *view, const struct control
 {
     if (vacancy->is_base)
         return vacancy->since_boot_ms + stretched_ms(view, RESTORE_DELAY_MS);
+    boot_ms_t boot_ms = vacancy->since_boot_ms;
+    /* Lost old pods go first, or a template that may be broken would take their room. */
+    if (workload->base_lost_boot_ms != 0 &&
+        slot_history(workload, vacancy->ordinal).template_hash != vacancy->template_hash)
+        boot_ms = max_u64(boot_ms,
+                          workload->base_lost_boot_ms + stretched_ms(view, 2 * RESTORE_DELAY_MS));
     return vacancy->template_hash == workload->template_hash
-               ? max_u64(vacancy->since_boot_ms, deaths_pause_end(workload, view->now.boot_ms))
-               : vacancy->since_boot_ms;
+               ? max_u64(boot_ms, deaths_pause_end(workload, view->now.boot_ms))
+               : boot_ms;
 }
 
 /* Returns when the first node in the preference list may take the vacancy. */
