@@ -9,7 +9,7 @@
 
 /* How long a pod outstays a NoExecute taint while its replacement has no node, or is not Ready. */
 #define UNPLACED_MS 5000
-#define UNREADY_MS  300000
+#define UNREADY_MS  30000
 /* Ten years, which keeps the deadline from overflowing. */
 #define TOLERATION_S_MAX (INT64_C(10) * 365 * 86400)
 
