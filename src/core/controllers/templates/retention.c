@@ -334,7 +334,7 @@ void retention_load_stable(const struct store *store, struct control_workload *w
 {
     const struct saved_template saved =
         saved_read(store_object(store, saved_stable_key(workload).text));
-    if (saved.generation > workload->stable.generation)
+    if (saved.generation != 0 && saved.generation >= workload->stable.generation)
         workload->stable = (struct slot_history){.generation = saved.generation,
                                                  .template_hash = saved.template_hash};
 }

@@ -311,6 +311,12 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
     if (!workload->controller->keeps_templates)
         return;
     const struct slot_history old = best_old_base(workload);
+    /* Only an edited workload stores its stable template, so restarts may have lost the first one.
+     * With the lowest generation, this substitute supersedes nothing. */
+    if (workload->stable.template_hash == 0 && old.has_served && ctx->view->may_heal &&
+        !workload->has_own_data)
+        workload->stable =
+            (struct slot_history){.generation = 1, .template_hash = old.template_hash};
     inherit_bases(ctx, workload, slots, old);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_history base = slot_history(workload, i);
