@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/port_list.h"
+#include "base/status/port_list.h"
 #include "pods.h"
 #include "podspec/pod_table.h"
 #include "runtime/listening.h"

@@ -11,7 +11,7 @@
 #include "base/integer.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/port_list.h"
+#include "base/status/port_list.h"
 #include "floating/floating.h"
 #include "kinds.h"
 #include "lookup/lookup.h"

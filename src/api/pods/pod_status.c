@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/container_id.h"
 #include "base/json_ensure.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
+#include "base/status/container_id.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/port_list.h"
+#include "base/status/port_list.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"

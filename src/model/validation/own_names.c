@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/port_list.h"
+#include "base/status/port_list.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "base/port_list.h"
+#include "base/status/port_list.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/object/revision.h"

@@ -5,7 +5,7 @@
 #include "action_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "base/port_list.h"
+#include "base/status/port_list.h"
 #include "base/utf8.h"
 #include "os/file.h"
 #include "policy/telling_line.h"

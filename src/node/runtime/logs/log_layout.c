@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/ascii.h"
-#include "base/container_id.h"
+#include "base/status/container_id.h"
 #include "common/fs.h"
 #include "os/space.h"
 

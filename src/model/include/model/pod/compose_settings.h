@@ -6,8 +6,8 @@
 /* With "true", the image's HEALTHCHECK is the readiness probe, unless the container has one. */
 #define MODEL_ANNOTATION_IMAGE_HEALTH_CHECK "shoal.dev/image-health-check"
 
-/* A list of TCP ports (base/port_list.h). A container without a startup or readiness probe has
- * started only once the pod listens on one of them. */
+/* A list of TCP ports (base/status/port_list.h). A container without a startup or readiness probe
+ * has started only once the pod listens on one of them. */
 #define MODEL_ANNOTATION_AWAIT_PORTS "shoal.dev/await-ports"
 
 /* With "true", a Deployment's pod is not restarted after it exits with 0. It keeps its slot, and

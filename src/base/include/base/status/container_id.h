@@ -1,7 +1,7 @@
 /* The ID of one run of a container, as it appears in a pod's status and in the names of log files.
  */
-#ifndef SHOAL_BASE_CONTAINER_ID_H
-#define SHOAL_BASE_CONTAINER_ID_H
+#ifndef SHOAL_BASE_STATUS_CONTAINER_ID_H
+#define SHOAL_BASE_STATUS_CONTAINER_ID_H
 
 #include <inttypes.h>
 #include <stdio.h>

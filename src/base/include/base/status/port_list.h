@@ -1,6 +1,6 @@
 /* Lists of ports such as "80,443", in annotations and in the status of containers. */
-#ifndef SHOAL_BASE_PORT_LIST_H
-#define SHOAL_BASE_PORT_LIST_H
+#ifndef SHOAL_BASE_STATUS_PORT_LIST_H
+#define SHOAL_BASE_STATUS_PORT_LIST_H
 
 #include <stdint.h>
 
