@@ -27,13 +27,13 @@ expect_language() {
     show curl -sS "localhost:8080/?text=${2// /+}" | tee "$work/response"
     grep -q "$1" "$work/response" || die "the model did not respond with $1"
 }
-load_begin() {
+requests_begin() {
     /usr/bin/python3 scripts/lib/requests.py "$rate" http://127.0.0.1:8080/ >"$work/load" &
     load_pid=$!
     await 60 grep '^SigCgt:.*[4-7c-f]...$' "/proc/$load_pid/status" # It has started once it catches SIGTERM.
     since_us=$(now_us)
 }
-load_end() {
+requests_end() {
     kill "$load_pid" && wait "$load_pid"
     load_pid=''
     say "${tone_good}  $(tail -n 1 "$work/load").${1:+ $1}${tone_off}"
@@ -87,20 +87,20 @@ expect_language French "le chat dort sous la chaise"
 heading "Teach it German, and update the servers under load"
 brief shoal apply -f examples/model/retrain.yaml
 brief shoal wait job/retrain --for condition=Complete --timeout 5m
-load_begin
+requests_begin
 brief shoal rollout restart deployment/model
 brief shoal rollout status deployment/model
 result "Updated"
-load_end
+requests_end
 expect_language German "ich habe einen kleinen garten"
 
 victim=$(servers | sort | tail -n 1)
 heading "Power off $victim under the same load"
-load_begin
+requests_begin
 show sudo shoal local power-off "$victim"
 await 300 has_healed "$victim" || die "the pods of $victim were not replaced"
 result "Three replicas run on the other nodes"
-load_end "Requests that were in flight on $victim can fail."
+requests_end "Requests that were in flight on $victim can fail."
 show shoal gossip status | sed '/^  Protocol/,$c\  ...'
 show sudo shoal local power-on "$victim"
 

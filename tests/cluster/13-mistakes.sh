@@ -88,7 +88,7 @@ case_up_keeps_the_old_pod_until_the_new_one_listens() {
     update=$!
     while kill -0 "$update" 2>/dev/null; do
         _slow_responds
-        sleep 0.2
+        sleep 0.2 # The interval between requests.
     done
     wait "$update"
     expect_fail 1 _up_slow 'httpd -f -p 127.0.0.1:80' --timeout 10s

@@ -136,11 +136,10 @@ static int read_binary(const struct ssh *ssh, struct buf *binary, struct error *
         if (remote_binary_fits((struct bytes){binary->data, binary->size_bytes}, ssh->system))
             return 0;
     }
-    return error_set(
-        error, ERROR_UNSUPPORTED,
-        "the host runs %s, which the binary is not built for; build Shoal on such a "
-        "machine or with `scripts/package %s`, and pass that binary with --binary FILE",
-        ssh->system, system->architecture);
+    return error_set(error, ERROR_UNSUPPORTED,
+                     "the host runs %s, which the binary is not built for; build Shoal on such a "
+                     "host or with `scripts/package %s`, and pass that binary with --binary FILE",
+                     ssh->system, system->architecture);
 }
 
 static int check_versions(const json_t *view, const char *binary, struct error *error)

@@ -230,19 +230,23 @@ static bool is_snapshot_id(const char *text)
 
 /* ---- The table */
 
-#define LEVEL(name, place, ...) static const struct model_own_level name = {place, {__VA_ARGS__}}
-LEVEL(workloads, "a workload", "Deployment", "StatefulSet", "DaemonSet", "ReplicaSet",
-      "ReplicationController", "Job", "JobTemplateSpec", "Pod");
-LEVEL(rollouts, "a Deployment, StatefulSet or DaemonSet", "Deployment", "StatefulSet", "DaemonSet");
-LEVEL(deployments, "a Deployment", "Deployment");
-LEVEL(jobs, "a Job or a CronJob's jobTemplate", "Job", "JobTemplateSpec");
-LEVEL(pods, "a Pod or a pod template", "Pod", "PodTemplateSpec");
-LEVEL(services, "a Service", "Service");
-LEVEL(balancers, "a Service or Gateway", "Service");
-LEVEL(ingresses, "an Ingress", "Ingress");
-LEVEL(claims, "a PVC", "PersistentVolumeClaim");
-LEVEL(volumes, "a PVC, or in the parameters of a StorageClass", "PersistentVolumeClaim");
-LEVEL(namespaces, "a Namespace", "Namespace");
+static const struct model_own_level workloads = {"a workload",
+                                                 {"Deployment", "StatefulSet", "DaemonSet",
+                                                  "ReplicaSet", "ReplicationController", "Job",
+                                                  "JobTemplateSpec", "Pod"}};
+static const struct model_own_level rollouts = {"a Deployment, StatefulSet or DaemonSet",
+                                                {"Deployment", "StatefulSet", "DaemonSet"}};
+static const struct model_own_level deployments = {"a Deployment", {"Deployment"}};
+static const struct model_own_level jobs = {"a Job or a CronJob's jobTemplate",
+                                            {"Job", "JobTemplateSpec"}};
+static const struct model_own_level pods = {"a Pod or a pod template", {"Pod", "PodTemplateSpec"}};
+static const struct model_own_level services = {"a Service", {"Service"}};
+static const struct model_own_level balancers = {"a Service or Gateway", {"Service"}};
+static const struct model_own_level ingresses = {"an Ingress", {"Ingress"}};
+static const struct model_own_level claims = {"a PVC", {"PersistentVolumeClaim"}};
+static const struct model_own_level volumes = {"a PVC, or in the parameters of a StorageClass",
+                                               {"PersistentVolumeClaim"}};
+static const struct model_own_level namespaces = {"a Namespace", {"Namespace"}};
 
 #define TEXT    .fits = NULL
 #define FLAG    .choices = {"true", "false"}
