@@ -21,6 +21,8 @@
 #define UNKNOWN_NODE_MS 600000
 /* How long a pod with finalizers that nothing replaces waits for its node, as in Kubernetes. */
 #define UNREPLACED_MS 300000
+/* By then, the lease of a StatefulSet's pod on an unreachable node has expired. */
+#define FENCED_MS 15000
 
 /* Writes a Pod object, or deletes it if `body` is empty. Retries `workload` later on failure. */
 static bool write_pod(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -341,8 +343,8 @@ static bool blocks_replacement(const struct control_view *view,
     return !place.nowhere && place.node != mirror->node;
 }
 
-/* Returns true if this node should delete the pod of an unreachable node because it has finalizers.
- * They keep the pod visible and its name taken, and their owners wait for it to terminate. */
+/* Returns true if this node should delete the pod of an unreachable node. The owners of finalizers
+ * wait for it to terminate, and a StatefulSet needs its name for a Pending pod. */
 static bool must_finalize(const struct reconcile_context *ctx, struct control_workload *workload,
                           const struct store_object *object, const struct model_mirror *mirror)
 {
@@ -351,8 +353,11 @@ static bool must_finalize(const struct reconcile_context *ctx, struct control_wo
     if (mirror->node == 0 || owner == NULL || owner->controller->per_node)
         return false;
     const struct control_node node = node_find(view, mirror->node);
-    if (node.presence != CONTROL_NODE_UNREACHABLE ||
-        !model_deletion_of(object->body).has_finalizers || !coordinates(ctx, object->uid))
+    if (node.presence != CONTROL_NODE_UNREACHABLE || !coordinates(ctx, object->uid))
+        return false;
+    const bool has_finalizers = model_deletion_of(object->body).has_finalizers;
+    if (!has_finalizers &&
+        (!owner->controller->has_stable_names || control_owns(ctx->control, object->key)))
         return false;
     workload_schedule(ctx->control, workload, view->now.boot_ms + RETRY_MS);
     if (!view->may_heal || view->is_minority ||
@@ -360,6 +365,9 @@ static bool must_finalize(const struct reconcile_context *ctx, struct control_wo
         return false;
     MEM_AUTO struct pod_info *pods =
         slot_pods(view->store, workload_slot(owner, (uint32_t)mirror->slot));
+    if (!has_finalizers)
+        return !pods[0].present && blocks_replacement(view, owner, mirror) &&
+               view->now.boot_ms >= node.since_boot_ms + FENCED_MS;
     return pods[0].present || blocks_replacement(view, owner, mirror) ||
            view->now.boot_ms >= node.since_boot_ms + UNREPLACED_MS;
 }
