@@ -8,7 +8,7 @@ python_image=$1 keep=${2:-} in_guest=${SHOAL_DEMO_GUEST:-}
 data=/var/lib/shoal-local
 rate=100 up_options=() load_pid='' is_kept='' is_mounted=''
 [[ -z $in_guest ]] || rate=5 up_options=(--expose)
-AWAIT_PAUSE_MAX_MS=500
+export AWAIT_PAUSE_MAX_MS=500
 
 # These two let the steps below read as a user would type them.
 shoal() { "$SHOAL_BIN" "$@"; }
