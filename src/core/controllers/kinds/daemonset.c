@@ -16,6 +16,17 @@ static uint64_t unavailable_max(const struct workload_view *workload)
     return count > 0 ? count : 1;
 }
 
+/* An old pod on a node that would get no new one goes last. No other node counts a surge there, so
+ * only one of its pods stays. */
+static void decide_misplaced(const struct slot_assignments *slot, bool others_are_updated,
+                             struct slot_action *action)
+{
+    if (others_are_updated)
+        action->base = 0;
+    else if (action->base != 0 && slot->current)
+        action->target = 0;
+}
+
 /* Decides which pods to replace. Each node acts only on its own pod, but all count slots in the
  * same order, which limits concurrent replacements. An old pod that is not serving is replaced
  * immediately. */
@@ -55,9 +66,8 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         action->target = action->base == 0 || action->surges ? workload->spec->template_hash : 0;
         missing += slot->serves; /* Later slots count this pod as already stopped. */
     }
-    /* An old pod on a node that would get no new one goes last. */
-    if (is_updated)
-        actions[workload->slots_count].base = 0;
+    decide_misplaced(&workload->slots[workload->slots_count], is_updated,
+                     &actions[workload->slots_count]);
     return BOOT_MS_NEVER;
 }
 
