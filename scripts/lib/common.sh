@@ -88,12 +88,14 @@ elapsed() {
 # await SECONDS COMMAND...: repeats COMMAND until it succeeds, discarding its output. Returns 1 if an attempt that
 # began after SECONDS fails. An earlier attempt proves nothing about the deadline, however late it ends.
 await() {
+    local await_pause_s
     local -i await_began_us=${EPOCHREALTIME/[.,]/} await_pause_ms=50
     local -i until_us=$((await_began_us + $1 * 1000000))
     shift
     while ! "$@" >/dev/null 2>&1; do
         ((await_began_us < until_us)) || return 1
-        sleep "${await_pause_ms}e-3"
+        printf -v await_pause_s %d.%03d $((await_pause_ms / 1000)) $((await_pause_ms % 1000))
+        sleep "$await_pause_s"
         # Polling is most of the CPU time of a test, so tests back off. Benchmarks keep the short pause.
         ((await_pause_ms >= ${AWAIT_PAUSE_MAX_MS:-50})) || await_pause_ms+=50
         await_began_us=${EPOCHREALTIME/[.,]/}
