@@ -186,13 +186,28 @@ static int open_listener(const struct local *local, int listener, int *ret_fd, s
     return 0;
 }
 
+/* Browsers try ::1 first for localhost, where another user could collect login links. A socket that
+ * is bound but does not listen prevents that, and makes clients fall back to IPv4. */
+static int reserve_ipv6_port(const struct local *local, int port, struct error *error)
+{
+    union sockaddr_any own;
+    const struct address address = {.ip[15] = 1, .port = local->ports[port]};
+    const int fd = sockaddr_socket(&address, SOCK_STREAM, &own);
+    if (fd >= 0 && bind(fd, &own.sa, sizeof(own)) < 0 && errno == EADDRINUSE)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "[::1]:%u is in use; choose another port with --%s", address.port,
+                         local_port_options[port]);
+    return 0; /* The host may have no IPv6. */
+}
+
 static int run_forwarder(const struct local *local, const void *context, struct error *error)
 {
     struct pollfd listeners[LISTENERS_COUNT];
     (void)context;
     for (int i = 0; i < LISTENERS_COUNT; i++) {
         listeners[i] = (struct pollfd){.fd = -1, .events = POLLIN};
-        if (open_listener(local, i, &listeners[i].fd, error) < 0)
+        if (open_listener(local, i, &listeners[i].fd, error) < 0 ||
+            (i < LOCAL_PORTS_COUNT && !local->is_exposed && reserve_ipv6_port(local, i, error) < 0))
             return -1;
     }
     if (runtime_nested_enter(LOCAL_CGROUP, LOCAL_FORWARDER, error) < 0 ||
