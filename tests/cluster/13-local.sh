@@ -85,6 +85,7 @@ case_a_local_cluster_serves_its_user_and_leaves_no_trace() {
     expect_equal "the kubeconfig" "1000 600" "$(_alice stat -c '%u %a' /tmp/alice/.kube/config)"
     expect_match "the login link" "https://localhost:6443/dashboard/#login=" "$(_alice shoal dashboard)"
     expect_fail 1 _alice python3 -c 'import socket; socket.create_server(("::1", 6443), family=socket.AF_INET6)'
+    expect_fail 1 _sudo_local up --http-port 6443
     _deploy_locally || fail "$(_alice shoal describe pods)"
     expect_soon_equal 20 "the page, which counts the container's starts" x _local_page
     _alice curl -sSf -m 10 http://10.213.0.12/

@@ -93,6 +93,8 @@ static void print_status(struct cli *cli, const struct local *local)
     if (local->user.uid == 0 && getenv("KUBECONFIG") == NULL && agent_is_installed())
         buf_append_text(&text,
                         " (root must set $KUBECONFIG, because " AGENT_DATA_DIR_DEFAULT " exists)");
+    else if (getenv("SUDO_UID") != NULL && getenv("KUBECONFIG") == NULL)
+        buf_append_text(&text, " (unset $KUBECONFIG if it names another file)");
     cli_print(cli, buf_text(&text));
 }
 
@@ -171,14 +173,18 @@ static int check_host(struct error *error)
 
 static int up(struct call *call, struct error *error)
 {
-    const bool is_new = !local_has_data();
+    const bool is_new = !local_has_data(), was_running = local_process_runs(LOCAL_FORWARDER);
+    const struct local before = call->local;
     if (check_host(error) < 0 || apply_options(call, error) < 0)
         return -1;
     if (local_start(&call->local, call->cli, error) < 0) {
-        call->local.user.kubeconfig[0] =
-            '\0'; /* The context is the last step, so it was not added. */
+        /* The context is the last step, so it was not added. */
+        call->local.user.kubeconfig[0] = '\0';
         if (is_new)
             local_delete(&call->local, call->cli, &ERROR_INIT);
+        else if (was_running && !local_process_runs(LOCAL_FORWARDER) &&
+                 local_write(&before, LOCAL_SETTINGS, &ERROR_INIT) == 0)
+            local_forwarder_start(&before, &ERROR_INIT); /* One of the new ports is in use. */
         return -1;
     }
     print_status(call->cli, &call->local);
