@@ -336,6 +336,9 @@ static bool is_taken(const json_t *config, const char *name, const json_t *clust
 
 bool kubeconfig_is_merged(const json_t *config, const char *name)
 {
+    if (find(find(config, "clusters", name, "cluster"), "extensions", UNDO_EXTENSION,
+             "extension") != NULL)
+        return false;
     JSON_ARRAY_FOREACH (context, json_object_get(config, "contexts"))
         if (is_node_context(context, name))
             return true;

@@ -58,7 +58,7 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
 int kubeconfig_merge_temporary(json_t *config, const json_t *added, const char *name,
                                struct error *error);
 
-/* Returns true if kubeconfig_merge() added a cluster under this name. */
+/* Returns true if kubeconfig_merge() added a cluster under this name that is not temporary. */
 bool kubeconfig_is_merged(const json_t *config, const char *name);
 
 /* Returns the borrowed map from node IDs to ssh destinations that is stored as an extension of the
