@@ -13,6 +13,9 @@
 /* Without a probe, a pod is ready before it listens. The status is gossiped, so a port is reported
  * only after this many checks. */
 #define CLOSED_CHECKS_MIN 3
+/* A port that stays closed is checked less often, and at different times for different pods. */
+#define CLOSED_EAGER_CHECKS 30
+#define CLOSED_LAZY_PERIOD  8
 /* A check is skipped if updating the Services would take more steps, as after a start. */
 #define CLOSED_REFRESH_STEPS_MAX 64
 
@@ -67,6 +70,12 @@ static void check_target_ports(struct agent *agent, struct agent_pod *pod)
     struct closed_ports *state = &pod->closed_ports;
     struct runtime_status status;
     buf_auto_t message = BUF_INIT;
+    if (state->failures_count >= CLOSED_EAGER_CHECKS && state->wanted.items[0] != 0 &&
+        (state->failures_count + pod->uid[0]) % CLOSED_LAZY_PERIOD != 0) {
+        state->wanted = (struct target_ports){{0}};
+        state->failures_count++;
+        return;
+    }
     pod_id_format(pod->uid, id);
     describe_closed(agent, id, state, &message);
     state->wanted = (struct target_ports){{0}};
