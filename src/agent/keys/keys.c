@@ -195,17 +195,16 @@ static bool was_removed(const struct agent *agent, uint8_t key_id)
 
 /* Decides whether to use the token. A node needs it only if it has no keys, or has missed a
  * rotation and lacks the token's key. */
-static int consider_token(struct agent *agent, bool stored, struct error *error)
+static int consider_token(struct agent *agent, const struct seal_cluster *token, bool stored,
+                          struct error *error)
 {
     const struct agent_options *options = agent->options;
-    struct seal_cluster given;
     uint64_t now_wall_s = agent_now().wall_ms / 1000;
-    if (net_token_file_read(options->token_file, &given, error) < 0) {
-        if (!stored || error->errnum != ENOENT)
-            return -1;
-        *error = ERROR_INIT; /* The node has already joined, and the token file was deleted. */
-        return 0;
-    }
+    if (token == NULL) /* A node that has joined no longer needs the file. */
+        return stored ? 0
+                      : error_set_errno(error, ENOENT, "cannot read the token file %s",
+                                        options->token_file);
+    struct seal_cluster given = *token;
     if (agent->cluster_id[0] != '\0' &&
         memcmp(given.id, agent->keys->cluster.id, sizeof(given.id)) != 0)
         return error_set(error, ERROR_CONFLICT,
@@ -252,13 +251,14 @@ static int create_cluster(struct agent *agent, struct error *error)
     return take_ring(agent, (struct bytes){encoded.data, encoded.size_bytes}, error);
 }
 
-int keys_load(struct agent *agent, struct disk_batch *batch, struct error *error)
+int keys_load(struct agent *agent, const struct seal_cluster *token, struct disk_batch *batch,
+              struct error *error)
 {
     bool stored = false;
     if (load_stored(agent, batch, &stored, error) < 0)
         return -1;
     if (agent->options->token_file != NULL)
-        return consider_token(agent, stored, error);
+        return consider_token(agent, token, stored, error);
     if (stored)
         return 0;
     if (agent->options->join_count > 0)

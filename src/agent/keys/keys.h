@@ -36,8 +36,10 @@ struct keys {
 void keys_free(struct agent *agent);
 
 /* Loads the keys from disk. If there are none, loads a join token for fetching them, or else
- * creates a new cluster in `batch`. */
-int keys_load(struct agent *agent, struct disk_batch *batch, struct error *error);
+ * creates a new cluster in `batch`. `token` is the content of --token-file, or NULL without such a
+ * file. */
+int keys_load(struct agent *agent, const struct seal_cluster *token, struct disk_batch *batch,
+              struct error *error);
 /* Stores the key ring that a peer sent. The ring is durable on return. */
 int keys_joined(struct agent *agent, struct bytes ring, struct error *error);
 /* Passes the keys to the core and writes the key file. */

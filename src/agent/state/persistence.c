@@ -18,6 +18,7 @@
 #include "state_internal.h"
 #include "step.h"
 #include "submit.h"
+#include "transport/token_file.h"
 #include "unused_cluster.h"
 #include "volume/volume.h"
 
@@ -98,17 +99,19 @@ void state_init(struct agent *agent)
     agent_timer_init(agent, &agent->state->commit_gather);
 }
 
-int state_open(struct agent *agent, struct error *error)
+static int open_with_token(struct agent *agent, const struct seal_cluster *token,
+                           struct error *error)
 {
     const struct disk_config config = {.path = agent->options->data_dir};
-    if (disk_open(&config, &agent->disk, error) < 0 || unused_cluster_set_aside(agent, error) < 0)
+    if (disk_open(&config, &agent->disk, error) < 0 ||
+        unused_cluster_set_aside(agent, token, error) < 0)
         return -1;
     struct disk_batch *batch = disk_batch_new();
     int result = load_identity(agent, batch, error);
     if (result == 0)
         result = load_generation(agent, batch, error);
     if (result == 0)
-        result = keys_load(agent, batch, error);
+        result = keys_load(agent, token, batch, error);
     /* Commit before sending any packet, so that a generation is never used twice. */
     if (result == 0)
         result = disk_commit(agent->disk, batch, error);
@@ -116,6 +119,21 @@ int state_open(struct agent *agent, struct error *error)
     agent->state->filling = disk_batch_new();
     agent->state->writing = disk_batch_new();
     return result;
+}
+
+int state_open(struct agent *agent, struct error *error)
+{
+    const char *file = agent->options->token_file;
+    struct seal_cluster token; /* It is read only once, because the file may be a pipe. */
+    if (file != NULL && net_token_file_read(file, &token, error) == 0) {
+        const int result = open_with_token(agent, &token, error);
+        seal_cluster_fini(&token);
+        return result;
+    }
+    if (file != NULL && error->errnum != ENOENT)
+        return -1;
+    *error = ERROR_INIT;
+    return open_with_token(agent, NULL, error);
 }
 
 /* ---- The core's tables */

@@ -11,7 +11,6 @@
 #include "model/object/backup_entry.h"
 #include "os/file.h"
 #include "seal/cluster.h"
-#include "transport/token_file.h"
 #include "volume/volume.h"
 
 /* The context of these visitors is a buffer, which receives a sign of usage. */
@@ -81,18 +80,8 @@ static int move_cluster_files(const char *data_dir, const char *target, struct e
     return 0;
 }
 
-/* `keys_load` reports a token that cannot be read. */
-static bool is_foreign_token(const char *file, struct bytes cluster_id)
-{
-    struct seal_cluster token;
-    if (net_token_file_read(file, &token, &ERROR_INIT) < 0)
-        return false;
-    const bool is_foreign = !bytes_equal(cluster_id, (struct bytes){token.id, sizeof(token.id)});
-    seal_cluster_fini(&token);
-    return is_foreign;
-}
-
-int unused_cluster_set_aside(struct agent *agent, struct error *error)
+int unused_cluster_set_aside(struct agent *agent, const struct seal_cluster *token,
+                             struct error *error)
 {
     const struct agent_options *options = agent->options;
     char hex[2 * SEAL_CLUSTER_ID_BYTES + 1] = "";
@@ -103,7 +92,8 @@ int unused_cluster_set_aside(struct agent *agent, struct error *error)
         return 0;
     if (options->token_file == NULL && disk_count(agent->disk, DISK_MEMBERS) <= 1)
         agent_warn("this node already has a cluster; to join another one, add --token-file");
-    if (options->token_file == NULL || !is_foreign_token(options->token_file, bytes_of_buf(&id)))
+    if (token == NULL ||
+        bytes_equal(bytes_of_buf(&id), (struct bytes){token->id, sizeof(token->id)}))
         return 0;
     hex_encode(id.data, id.size_bytes, hex);
     buf_printf(&target, "%s/cluster-%s", options->data_dir, hex);
