@@ -110,6 +110,13 @@ struct slot_history {
     uint8_t failures_count; /* How often it has failed since the slot last served; at most 2. */
 };
 
+/* How a rollout divided a Deployment's pods at the last reconciliation. */
+struct proportion {
+    uint32_t replicas, old_count, new_count;
+    uint32_t old_max; /* The old templates' share after a scale-up. */
+    boot_ms_t until_boot_ms;
+};
+
 /* A pod that a slot lacks. */
 struct vacancy {
     uint64_t template_hash;
@@ -225,6 +232,7 @@ struct control_workload {
     /* Since when it has left this node's free capacity to a pod of higher priority; or 0. */
     boot_ms_t yields_since_boot_ms;
     boot_ms_t base_lost_boot_ms; /* When the latest vacancy of a working old pod opened, or 0. */
+    struct proportion proportion;
     struct old_template *old_templates; /* A list; see templates/retention.h. */
     boot_ms_t stable_save_boot_ms;      /* When this node writes the record of `stable`, or 0. */
     struct control_deaths deaths;

@@ -142,6 +142,7 @@ struct workload_view {
      * other workloads. `misplaced_count` counts pods on nodes that should have none. */
     uint64_t *nodes;
     uint32_t misplaced_count;
+    uint32_t old_max; /* If not 0, further vacant slots run the current template. */
     /* The first slot that this node manages, normally 0. For a per-node workload, this node's slot,
      * or `slots_count` if it should have no pod. */
     uint32_t first;

@@ -53,14 +53,20 @@ static void drop_bases(const struct workload_view *workload, uint32_t unavailabl
                        struct slot_action *actions)
 {
     const enum base_value last = workload->spec->paused ? BASE_MISSING : BASE_SERVING;
-    uint32_t used = 0, failing = 0;
-    for (uint32_t i = 0; i < workload->slots_count; i++)
+    uint32_t used = 0, failing = 0, outdated = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        outdated += actions[i].base != 0;
         failing +=
             actions[i].base == 0 && !workload->slots[i].serves && !workload->slots[i].given_up;
+    }
+    const bool has_excess =
+        workload->old_max != 0 && outdated > (uint64_t)workload->old_max + unavailable;
     for (enum base_value value = BASE_REPLACED; value <= last; value++) {
         /* An updated pod that fails halts the rollout, but does not reverse it. */
         used += value == BASE_SERVING ? failing : 0;
-        for (uint32_t i = 0; i < workload->slots_count && used < unavailable; i++) {
+        const uint32_t limit =
+            has_excess && value <= BASE_MISSING ? outdated - workload->old_max : unavailable;
+        for (uint32_t i = 0; i < workload->slots_count && used < limit; i++) {
             if (actions[i].base == 0 || base_value_of(&workload->slots[i], &actions[i]) != value)
                 continue;
             actions[i].base = 0;

@@ -13,6 +13,8 @@
 #define FALL_BACK_MS 10000
 /* A pod that has not served at this age is taken to be failing. */
 #define FAILING_AGE_MS 30000
+/* How long the new pods of a proportional scale-up have to become Ready. */
+#define PROPORTIONAL_MS 8000
 
 /* ---- What a slot's own pods show */
 
@@ -299,6 +301,34 @@ static void judge_base(const struct reconcile_context *ctx, struct control_workl
     slot_set_history(workload, ordinal, base);
 }
 
+/* ---- Proportional scaling */
+
+/* As in Kubernetes, replicas that are added during a rollout are divided like the existing pods. */
+static void divide_added(const struct reconcile_context *ctx, struct control_workload *workload,
+                         struct workload_view *view)
+{
+    struct proportion *last = &workload->proportion;
+    const struct model_workload *spec = workload->spec;
+    uint32_t surge, unavailable;
+    if (spec->replicas > last->replicas && last->old_count > 0 && last->new_count > 0 &&
+        view->pods.updated > 0 && !spec->paused) {
+        const uint64_t total = last->old_count + last->new_count;
+        model_strategy_resolve(&spec->strategy, spec->replicas, &surge, &unavailable);
+        last->old_max =
+            (uint32_t)((((uint64_t)spec->replicas + surge) * last->old_count + total / 2) / total);
+        last->until_boot_ms = ctx->view->now.boot_ms + stretched_ms(ctx->view, PROPORTIONAL_MS);
+    }
+    if (!workload_has_reached(ctx, workload, last->until_boot_ms))
+        view->old_max = last->old_max;
+    last->replicas = spec->replicas;
+    last->new_count = last->old_count = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const uint32_t count = slot_count_pods(&view->slots[i], workload->template_hash);
+        last->new_count += count;
+        last->old_count += view->slots[i].running - count;
+    }
+}
+
 /* ---- Entry points */
 
 void bases_update(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -318,6 +348,8 @@ void bases_update(const struct reconcile_context *ctx, struct control_workload *
         workload->stable =
             (struct slot_history){.generation = 1, .template_hash = old.template_hash};
     inherit_bases(ctx, workload, slots, old);
+    if (!workload->controller->has_stable_names)
+        divide_added(ctx, workload, view);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_history base = slot_history(workload, i);
         const uint64_t hash = base.template_hash;

@@ -76,6 +76,11 @@ START_TEST(added_replicas_run_the_old_template)
     given_held(_i);
     spec.replicas = 6;
     apply(spec, 4500);
+    if (spec.image == 2) { /* A template that has pods first gets its share, as in Kubernetes. */
+        ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 5);
+        ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 2);
+        world_run(&world, 13000);
+    }
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 6);
 }
 END_TEST
