@@ -54,6 +54,7 @@ foreach name, options : {
   'success-before-its-assignment': '--nodes 4 --seed 8000601 --duration 150 --run-once',
   'paused-undo-after-restart': '--nodes 4 --seed 2293 --edits',
   'ordered-set-after-restart': '--nodes 4 --seed 237 --edits',
+  'old-set-unknown-after-restart': '--nodes 4 --seed 7061 --edits',
   'surge-on-tainted-node': '--nodes 4 --seed 5240 --edits',
   'first-stable-template-lost': '--nodes 4 --seed 3987 --edits',
   'finished-without-serving': '--nodes 4 --seed 3796 --edits',

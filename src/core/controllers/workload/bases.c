@@ -176,7 +176,7 @@ static struct slot_history best_old_base(const struct control_workload *workload
     const uint64_t stable_hash = workload->stable.template_hash;
     const bool is_unfinished =
         best.template_hash != 0 ||
-        (!all_have_served && !workload->was_empty && !workload->controller->has_stable_names);
+        (!all_have_served && !workload->was_empty && !workload->has_own_data);
     if (is_unfinished && !best.has_served && is_inheritable(workload, stable_hash)) {
         best = workload->stable;
         best.has_served = true;
