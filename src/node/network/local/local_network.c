@@ -8,6 +8,8 @@
  * br_netfilter passes to this hook ip saddr 10.213.0.0/24 masquerade } */
 #include "network/local_network.h"
 
+#include <netinet/in.h> /* It must precede the headers of the kernel. */
+
 #include <errno.h>
 #include <sched.h>
 #include <stdio.h>
