@@ -7,7 +7,7 @@ source "$(dirname -- "$0")/common.sh"
 python_image=$1 keep=${2:-} in_guest=${SHOAL_DEMO_GUEST:-}
 data=/var/lib/shoal-local
 rate=100 up_options=() load_pid='' is_kept='' is_mounted=''
-[[ -z $in_guest ]] || rate=5 up_options=(--expose)
+[[ -z $in_guest ]] || rate=1 up_options=(--expose)
 export AWAIT_PAUSE_MAX_MS=500
 
 # These two let the steps below read as a user would type them.
