@@ -1,11 +1,13 @@
 /* The table of a local cluster in `nft list ruleset` syntax, with the subnet 10.213.0.0/24:
  *
- *   chain guard { type filter hook prerouting priority raw;   # replies still have the host's
- * address iifname != { "shoal-local", "lo" } ip saddr 10.213.0.0/24 drop iifname != {
- * "shoal-local", "lo" } ip daddr 10.213.0.0/24 drop } chain prerouting { type nat hook prerouting
- * priority dstnat; ip daddr 10.213.0.1 th dport 53 dnat to 10.213.0.1:7653 } chain postrouting {
- * type nat hook postrouting priority srcnat; oifname "shoal-local" accept   # bridged frames, which
- * br_netfilter passes to this hook ip saddr 10.213.0.0/24 masquerade } */
+ *   chain guard { type filter hook prerouting priority raw;   # before replies are translated
+ *       iifname != { "shoal-local", "lo" } ip saddr 10.213.0.0/24 drop
+ *       iifname != { "shoal-local", "lo" } ip daddr 10.213.0.0/24 drop }
+ *   chain prerouting { type nat hook prerouting priority dstnat;
+ *       ip daddr 10.213.0.1 th dport 53 dnat to 10.213.0.1:7653 }
+ *   chain postrouting { type nat hook postrouting priority srcnat;
+ *       oifname "shoal-local" accept   # bridged frames, which br_netfilter passes to this hook
+ *       ip saddr 10.213.0.0/24 masquerade } */
 #include "network/local_network.h"
 
 #include <netinet/in.h> /* It must precede the headers of the kernel. */
