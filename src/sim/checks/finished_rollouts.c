@@ -2,6 +2,7 @@
  * An agent knows this once two samples in a row of its own state show it, and until it exits. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "model/decode/workload.h"
@@ -54,7 +55,11 @@ static bool is_rolled_out(const struct core_object *object, const struct rollout
     struct error error = ERROR_INIT;
     if (!sample->is_uniform || model_workload_decode(object->body, &spec, &error) < 0)
         return false;
-    const bool is_done = !spec.paused && spec.template_hash == sample->template_hash &&
+    /* A StatefulSet's surplus pods do not stand in for missing ones. */
+    const bool has_surplus = string_has_prefix(object->key, "statefulsets.apps/") &&
+                             sample->last_ordinal >= spec.first_ordinal + spec.replicas;
+    const bool is_done = !spec.paused && !has_surplus &&
+                         spec.template_hash == sample->template_hash &&
                          (sample->only_node != 0 || sample->count == spec.replicas);
     model_workload_fini(&spec);
     return is_done;
