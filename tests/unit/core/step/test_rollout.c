@@ -220,6 +220,8 @@ START_TEST(added_replicas_are_divided_between_the_templates)
     apply(10, "'image':'web:2'", pod);
     expect_replicas(13, 5);
     apply(15, "'image':'web:2'", pod);
+    expect_replicas(18, _i == 0 ? 7 : 10); /* The example of Kubernetes' documentation. */
+    cluster_run(&c, 10000);
     expect_replicas(18, _i == 0 ? 5 : 10);
 }
 END_TEST
