@@ -104,7 +104,10 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
     workload->base_lost_boot_ms = 0;
     for (size_t i = 0; i < list.count; i++) {
         const struct vacancy *vacancy = &list.items[i];
+        const struct instant now = ctx->view->now;
+        /* A later edit may be the repair, so it does not wait. */
         if (vacancy->is_base && vacancy_is_due(vacancy) &&
+            workload->written_wall_ms + (now.boot_ms - vacancy->since_boot_ms) < now.wall_ms &&
             slots[vacancy->ordinal].base_has_served &&
             workload->slots[vacancy->ordinal].was_assigned)
             workload->base_lost_boot_ms =
