@@ -199,8 +199,10 @@ const struct control_workload *room_holder(const struct control *control,
 }
 
 /* Tenants read this, so it names only a workload of their own namespace. */
-static void explain_claim(const struct control *control, const struct control_workload *workload,
-                          const struct place_room *room, char ret_reason[static PLACE_REASON_BYTES])
+static void explain_precedence(const struct control *control,
+                               const struct control_workload *workload,
+                               const struct place_room *room,
+                               char ret_reason[static PLACE_REASON_BYTES])
 {
     const struct control_workload *other = workload_find(control, room->ahead);
     (void)snprintf(
@@ -230,7 +232,7 @@ bool room_explain(const struct control *control, const struct control_view *view
     }
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
     if (room.ahead != NULL)
-        explain_claim(control, workload, &room, ret_reason);
+        explain_precedence(control, workload, &room, ret_reason);
     else if (!place_is_short(&spec->requests, &node.allocated, &node.capacity, ret_reason))
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reader.pressure.size_bytes,
                        node.has_pressure ? (const char *)reader.pressure.data : "");

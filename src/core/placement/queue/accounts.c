@@ -39,7 +39,7 @@ void place_queue_free(struct place_queue *queue)
         mem_free(queue->names[i]);
     mem_free(queue->nodes);
     mem_free(queue->rows);
-    mem_free(queue->claims);
+    mem_free(queue->allotments);
     mem_free(queue);
 }
 

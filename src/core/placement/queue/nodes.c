@@ -8,7 +8,7 @@
 #include "model/pod/huge_pages.h"
 #include "queue_internal.h"
 
-/* Larger amounts count as this one, so that no sum of claims overflows. It is 256 TiB. */
+/* Larger amounts count as this one, so that no sum of allotments overflows. It is 256 TiB. */
 #define AMOUNT_MAX (UINT64_C(1) << 48)
 
 /* Returns `columns_count` if the resource has no column. */

@@ -183,7 +183,7 @@ static uint32_t list_entry(void *context, struct entry *entry, uint32_t placed_c
     const struct lister *lister = context;
     const struct place_queue *queue = entry->account->queue;
     MEM_AUTO uint64_t *nodes = entry->ticket != 0 || entry->plan.keeps_idle
-                                   ? MEM_NEW_ARRAY(uint64_t, queue->claims_count)
+                                   ? MEM_NEW_ARRAY(uint64_t, queue->allotments_count)
                                    : NULL;
     struct place_listing listing = {entry->account->uid,
                                     entry->count,
@@ -196,9 +196,9 @@ static uint32_t list_entry(void *context, struct entry *entry, uint32_t placed_c
                                     .ordinal = entry->ordinal};
     if (entry->ticket == 0)
         listing.lapse_boot_ms = queue->planned_boot_ms + PLACE_PATIENCE_MS;
-    for (uint32_t i = 0; nodes != NULL && i < queue->claims_count; i++)
-        if (queue->claims[i].entry == entry && queue->claims[i].is_reservation)
-            nodes[listing.reserved_count++] = queue->nodes[queue->claims[i].node].id;
+    for (uint32_t i = 0; nodes != NULL && i < queue->allotments_count; i++)
+        if (queue->allotments[i].entry == entry && queue->allotments[i].is_reservation)
+            nodes[listing.reserved_count++] = queue->nodes[queue->allotments[i].node].id;
     return lister->visit(lister->context, &listing) ? entry->count - placed_count : WALK_END;
 }
 

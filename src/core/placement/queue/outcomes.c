@@ -65,21 +65,22 @@ struct place_room place_queue_room(const struct place_queue *queue,
         own != NULL ? own->shape->requests : queue_amounts(queue, seeker->requests);
     struct place_room room = {.ahead = NULL};
     struct amounts left;
-    const struct claim *ahead = NULL;
+    const struct allotment *ahead = NULL;
     if (index == SIZE_MAX || (queue->nodes[index].has_pressure && !seeker->has_volumes))
         return room;
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
     if (queue_places(queue, left.of, &requests) == 0)
         return room;
-    for (uint32_t at = queue->nodes[index].last_claim; at != 0;
-         at = queue->claims[at - 1].previous) {
-        const struct claim *claim = &queue->claims[at - 1];
-        room.planned_count += claim->entry == own && !claim->is_reservation ? claim->count : 0;
-        if (claim->entry == own || at >= horizon)
+    for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
+         at = queue->allotments[at - 1].previous) {
+        const struct allotment *allotment = &queue->allotments[at - 1];
+        room.planned_count +=
+            allotment->entry == own && !allotment->is_reservation ? allotment->count : 0;
+        if (allotment->entry == own || at >= horizon)
             continue;
         for (size_t i = 0; i < queue->columns_count; i++)
-            left.of[i] -= claim->entry->shape->requests.of[i] * claim->count;
-        ahead = claim;
+            left.of[i] -= allotment->entry->shape->requests.of[i] * allotment->count;
+        ahead = allotment;
     }
     room.places_count = queue_places(queue, left.of, &requests);
     room.free_devices = queue_free_devices(queue, left.of, &requests);
@@ -100,11 +101,11 @@ struct place_room place_queue_room(const struct place_queue *queue,
 const uint8_t *place_queue_reserved_for(const struct place_queue *queue, uint64_t node)
 {
     ASSERT(queue->has_plan);
-    for (uint32_t i = 0; i < queue->claims_count; i++) {
-        const struct claim *claim = &queue->claims[i];
-        if (queue->nodes[claim->node].id == node && claim->is_reservation &&
-            claim->entry->ticket != 0)
-            return claim->entry->account->uid;
+    for (uint32_t i = 0; i < queue->allotments_count; i++) {
+        const struct allotment *allotment = &queue->allotments[i];
+        if (queue->nodes[allotment->node].id == node && allotment->is_reservation &&
+            allotment->entry->ticket != 0)
+            return allotment->entry->account->uid;
     }
     return NULL;
 }

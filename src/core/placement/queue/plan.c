@@ -53,7 +53,7 @@ static uint64_t seed_of(const struct entry *entry, uint32_t placed_count)
 static struct option option_of(const struct place_queue *queue, const struct amounts *requests,
                                uint32_t node, uint32_t earlier_count, uint64_t seed)
 {
-    const int64_t *row = queue_row(queue, node, ROW_UNCLAIMED);
+    const int64_t *row = queue_row(queue, node, ROW_UNALLOTTED);
     const uint32_t devices = queue_free_devices(queue, row, requests);
     struct option option = {.order = devices > 0 ? devices : earlier_count,
                             .hash = hash64_pair(seed, queue->nodes[node].id),
@@ -99,29 +99,29 @@ static uint32_t count_places(const struct planner *planner, const struct shape *
     return (uint32_t)min_u64(count, count_max);
 }
 
-static void claim_place(struct place_queue *queue, struct entry *entry, uint32_t node,
+static void allot_place(struct place_queue *queue, struct entry *entry, uint32_t node,
                         bool is_reservation)
 {
     const struct amounts *requests = &entry->shape->requests;
-    uint32_t *last = &queue->nodes[node].last_claim;
-    if (*last == 0 || queue->claims[*last - 1].entry != entry ||
-        queue->claims[*last - 1].is_reservation != is_reservation) {
-        MEM_GROW(queue->claims, queue->claims_count, queue->claims_capacity);
-        queue->claims[queue->claims_count++] =
-            (struct claim){entry, node, 0, *last, is_reservation};
-        *last = queue->claims_count;
+    uint32_t *last = &queue->nodes[node].last_allotment;
+    if (*last == 0 || queue->allotments[*last - 1].entry != entry ||
+        queue->allotments[*last - 1].is_reservation != is_reservation) {
+        MEM_GROW(queue->allotments, queue->allotments_count, queue->allotments_capacity);
+        queue->allotments[queue->allotments_count++] =
+            (struct allotment){entry, node, 0, *last, is_reservation};
+        *last = queue->allotments_count;
     }
-    queue->claims[*last - 1].count++;
+    queue->allotments[*last - 1].count++;
     for (size_t i = 0; i < queue->columns_count; i++) {
-        queue_row(queue, node, ROW_UNCLAIMED)[i] -= requests->of[i];
+        queue_row(queue, node, ROW_UNALLOTTED)[i] -= requests->of[i];
         queue_row(queue, node, ROW_UNPLANNED)[i] -= is_reservation ? 0 : requests->of[i];
     }
     entry->plan.nodes_hash += is_reservation ? 0 : hash64_pair(queue->nodes[node].id, 1);
 }
 
-/* Claims the best `count` of the places in `row`, which must have that many. A reservation thus
+/* Allots the best `count` of the places in `row`, which must have that many. A reservation thus
  * takes the nodes that are closest to having room, and moves only to a closer one. */
-static void claim_best(struct planner *planner, struct entry *entry, enum row row, uint32_t count)
+static void allot_best(struct planner *planner, struct entry *entry, enum row row, uint32_t count)
 {
     MEM_AUTO struct option *options = NULL;
     size_t options_count = 0, capacity = 0;
@@ -139,7 +139,7 @@ static void claim_best(struct planner *planner, struct entry *entry, enum row ro
     qsort(options, options_count, sizeof(*options), compare_options);
     planner->comparisons_count += options_count;
     for (uint32_t i = 0; i < count; i++) {
-        claim_place(planner->queue, entry, options[i].node, row == ROW_EVENTUAL);
+        allot_place(planner->queue, entry, options[i].node, row == ROW_EVENTUAL);
         entry->plan.shortfall += options[i].shortfall;
     }
 }
@@ -148,11 +148,11 @@ static void claim_best(struct planner *planner, struct entry *entry, enum row ro
 
 static uint32_t place_gang(struct planner *planner, struct entry *entry, uint32_t missing_count)
 {
-    const uint32_t count = count_places(planner, entry->shape, ROW_UNCLAIMED, missing_count);
+    const uint32_t count = count_places(planner, entry->shape, ROW_UNALLOTTED, missing_count);
     if (count == 0 || missing_count < entry->count ||
         (count < missing_count && entry->shape->traits.is_atomic))
         return 0;
-    claim_best(planner, entry, ROW_UNCLAIMED, count);
+    allot_best(planner, entry, ROW_UNALLOTTED, count);
     return count;
 }
 
@@ -163,7 +163,7 @@ static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t
     size_t found_count = 0;
     for (size_t i = 0; i < planner->nodes_count; i++) {
         const uint32_t node = planner->nodes[i];
-        if (places_on(planner->queue, entry->shape, node, ROW_UNCLAIMED) == 0)
+        if (places_on(planner->queue, entry->shape, node, ROW_UNALLOTTED) == 0)
             continue;
         const struct option option =
             option_of(planner->queue, &entry->shape->requests, node, 0, seed);
@@ -173,7 +173,7 @@ static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t
             return entry->count - placed_count;
     }
     if (found_count > 0)
-        claim_place(planner->queue, entry, best.node, false);
+        allot_place(planner->queue, entry, best.node, false);
     return found_count > 0;
 }
 
@@ -183,17 +183,17 @@ static void blame_on_node(const struct place_queue *queue, const struct entry *d
 {
     const struct amounts *requests = &denied->shape->requests;
     struct amounts left;
-    memcpy(left.of, queue_row(queue, node, ROW_UNCLAIMED),
+    memcpy(left.of, queue_row(queue, node, ROW_UNALLOTTED),
            queue->columns_count * sizeof(left.of[0]));
-    for (uint32_t at = queue->nodes[node].last_claim; at != 0;
-         at = queue->claims[at - 1].previous) {
-        const struct claim *claim = &queue->claims[at - 1];
+    for (uint32_t at = queue->nodes[node].last_allotment; at != 0;
+         at = queue->allotments[at - 1].previous) {
+        const struct allotment *allotment = &queue->allotments[at - 1];
         const uint32_t places_count = queue_places(queue, left.of, requests);
-        for (size_t i = 0; i < queue->columns_count && claim->is_reservation; i++)
-            left.of[i] += claim->entry->shape->requests.of[i] * claim->count;
+        for (size_t i = 0; i < queue->columns_count && allotment->is_reservation; i++)
+            left.of[i] += allotment->entry->shape->requests.of[i] * allotment->count;
         if (queue_places(queue, left.of, requests) > places_count) {
-            claim->entry->plan.keeps_idle = true;
-            claim->entry->plan.delays_service |= !denied->account->is_batch;
+            allotment->entry->plan.keeps_idle = true;
+            allotment->entry->plan.delays_service |= !denied->account->is_batch;
         }
     }
 }
@@ -208,7 +208,7 @@ static void blame_reservations(const struct planner *planner, const struct entry
     for (size_t i = 0; i < planner->nodes_count; i++) {
         const uint32_t node = planner->nodes[i];
         if (places_on(queue, entry->shape, node, ROW_UNPLANNED) !=
-            places_on(queue, entry->shape, node, ROW_UNCLAIMED))
+            places_on(queue, entry->shape, node, ROW_UNALLOTTED))
             blame_on_node(queue, entry, node);
     }
 }
@@ -228,15 +228,16 @@ static bool may_reserve(const struct planner *planner, const struct entry *entry
 static void reserve_places(struct planner *planner, struct entry *entry, uint32_t count)
 {
     const struct place_queue *queue = planner->queue;
-    const uint32_t first = queue->claims_count;
+    const uint32_t first = queue->allotments_count;
     if (count_places(planner, entry->shape, ROW_EVENTUAL, count) < count)
         return;
-    claim_best(planner, entry, ROW_EVENTUAL, count);
+    allot_best(planner, entry, ROW_EVENTUAL, count);
     entry->plan.yields =
         planner->has_placed && count_places(planner, entry->shape, ROW_FREE, count) == count;
-    for (uint32_t i = first; i < queue->claims_count; i++)
-        entry->plan.yields |= queue_row(queue, queue->claims[i].node, ROW_UNPLANNED)[COLUMN_PODS] <
-                              queue_row(queue, queue->claims[i].node, ROW_FREE)[COLUMN_PODS];
+    for (uint32_t i = first; i < queue->allotments_count; i++)
+        entry->plan.yields |=
+            queue_row(queue, queue->allotments[i].node, ROW_UNPLANNED)[COLUMN_PODS] <
+            queue_row(queue, queue->allotments[i].node, ROW_FREE)[COLUMN_PODS];
     entry->account->tenant->walk.has_reserved = true;
     planner->reservations_count++;
 }
@@ -253,7 +254,7 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
     if (!entry->is_visited)
         LIST_INSERT_HEAD(&queue->visited, entry, in_visited);
     entry->is_visited = true;
-    entry->plan.horizon = queue->claims_count + 1;
+    entry->plan.horizon = queue->allotments_count + 1;
     const bool reserves = may_reserve(planner, entry);
     planner->nodes_count = 0;
     if (reserves || queue_places(queue, planner->most_free.of, &entry->shape->requests) > 0)
@@ -276,14 +277,14 @@ static size_t plan_once(struct place_queue *queue, boot_ms_t now_boot_ms)
     struct entry *entry = NULL;
     LIST_FOREACH (entry, &queue->visited, in_visited)
         entry->plan = (struct entry_plan){.horizon = 0};
-    queue->claims_count = 0;
+    queue->allotments_count = 0;
     for (size_t node = 0; node < queue->nodes_count; node++) {
-        queue->nodes[node].last_claim = 0;
+        queue->nodes[node].last_allotment = 0;
         for (size_t i = 0; i < queue->columns_count; i++) {
             const int64_t unused = queue_row(queue, node, ROW_FREE)[i],
                           eventual = queue_row(queue, node, ROW_EVENTUAL)[i];
             queue_row(queue, node, ROW_UNPLANNED)[i] = unused;
-            queue_row(queue, node, ROW_UNCLAIMED)[i] = unused;
+            queue_row(queue, node, ROW_UNALLOTTED)[i] = unused;
             if (unused > planner.most_free.of[i])
                 planner.most_free.of[i] = unused;
             if (eventual > planner.most_eventual.of[i])

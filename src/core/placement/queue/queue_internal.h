@@ -41,7 +41,7 @@ struct entry {
     bool is_queued, is_visited;
     struct entry_plan {
         struct place_outcome outcome;
-        uint32_t horizon;    /* One more than the number of claims that precede it; 0 if all do. */
+        uint32_t horizon; /* One more than the number of allotments that precede it; 0 if all do. */
         uint64_t nodes_hash; /* Of its places. */
         uint64_t shortfall;  /* What its reservation lacks; see `struct option`. */
         bool keeps_idle;     /* Its reservation denies a later pod a place. */
@@ -115,24 +115,24 @@ struct place_account {
 };
 
 /* Capacity that the plan sets aside on one node. */
-struct claim {
+struct allotment {
     struct entry *entry;
     uint32_t node, count;
-    uint32_t previous; /* The number of the node's previous claim, from 1; or 0. */
+    uint32_t previous; /* The number of the node's previous allotment, from 1; or 0. */
     bool is_reservation;
 };
 
 /* Each node has these amounts. The last two can be negative. */
 enum row {
     ROW_FREE,
-    ROW_EVENTUAL,  /* Free once the batch pods have ended. */
-    ROW_UNPLANNED, /* Free beside the pods that have a place. */
-    ROW_UNCLAIMED, /* Also beside the reservations. */
+    ROW_EVENTUAL,   /* Free once the batch pods have ended. */
+    ROW_UNPLANNED,  /* Free beside the pods that have a place. */
+    ROW_UNALLOTTED, /* Also beside the reservations. */
     ROWS_COUNT
 };
 struct queue_node {
     uint64_t id, holder_hash;
-    uint32_t last_claim;
+    uint32_t last_allotment;
     bool has_pressure, is_stale;
 };
 
@@ -155,8 +155,8 @@ struct place_queue {
     boot_ms_t planned_boot_ms, deadline_boot_ms;
     uint64_t tickets_count;
     LIST_HEAD(, entry) visited; /* The entries whose outcome, or reported outcome, is not empty. */
-    struct claim *claims;
-    uint32_t claims_count, claims_capacity;
+    struct allotment *allotments;
+    uint32_t allotments_count, allotments_capacity;
 };
 
 /* ---- nodes.c */

@@ -56,10 +56,10 @@ bool reservations_update(struct place_queue *queue, boot_ms_t now_boot_ms)
     const uint64_t tickets_count = queue->tickets_count;
     const struct tenant *tenant = NULL;
     bool has_released = false;
-    for (uint32_t i = 0; i < queue->claims_count; i++) {
-        struct entry *entry = queue->claims[i].entry;
+    for (uint32_t i = 0; i < queue->allotments_count; i++) {
+        struct entry *entry = queue->allotments[i].entry;
         struct reservation *reservation = &entry->account->tenant->reservation;
-        if (!queue->claims[i].is_reservation)
+        if (!queue->allotments[i].is_reservation)
             continue;
         if (entry->plan.keeps_idle && !entry->plan.yields && entry->ticket == 0 &&
             reservation->ticket <= tickets_count)
