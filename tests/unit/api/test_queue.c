@@ -156,6 +156,30 @@ START_TEST(what_waiting_does_not_solve_is_a_problem)
 }
 END_TEST
 
+START_TEST(a_paused_edit_does_not_lower_the_share)
+{
+    call("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"other\"}}", 201);
+    call("DELETE", JOBS "/running?propagationPolicy=Background", NULL, 200);
+    call("POST", DEPLOYMENTS, DEPLOYMENT("web", 30), 201);
+    pass_seconds(2);
+    add_job("default", "one", 1, 1);
+    add_job("other", "two", 2, 1);
+    add_job("default", "older", 4, 1);
+    add_job("other", "younger", 4, 1);
+    get(DEPLOYMENTS "/web");
+    json_t *spec = json_object_get(response.json, "spec");
+    json_t *pod = json_object_get(json_object_get(spec, "template"), "spec");
+    (void)json_object_set_new(spec, "paused", json_true());
+    (void)json_object_del(json_array_get(json_object_get(pod, "containers"), 0), "resources");
+    char body[4096] = "";
+    (void)json_dumpb(response.json, body, sizeof(body) - 1, JSON_COMPACT);
+    call("PUT", DEPLOYMENTS "/web", body, 200);
+    pass_seconds(2);
+    get(QUEUE);
+    ck_assert_str_eq(field_text(first_of("items"), "name"), "younger");
+}
+END_TEST
+
 START_TEST(a_gang_waits_as_a_whole)
 {
     add_job("default", "huge", 2, 5);
@@ -216,6 +240,7 @@ int main(void)
     tcase_add_test(tcase, a_job_that_waits_its_turn_has_one_event_and_no_problem);
     tcase_add_test(tcase, alerts_scan_a_long_queue_less_often_until_something_changes);
     tcase_add_test(tcase, what_waiting_does_not_solve_is_a_problem);
+    tcase_add_test(tcase, a_paused_edit_does_not_lower_the_share);
     tcase_add_test(tcase, a_gang_waits_as_a_whole);
     tcase_add_loop_test(tcase, a_reservation_is_named_only_to_those_who_may_read_it, 0,
                         sizeof(viewers) / sizeof(viewers[0]));

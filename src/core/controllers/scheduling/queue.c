@@ -239,6 +239,18 @@ static void yield_kept_places(const struct queue_pass *pass)
     workload_schedule(ctx->control, pass->workload, *until_boot_ms);
 }
 
+/* An edit that is not rolled out must not change the namespace's share. */
+static bool charge_old_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct control_workload *workload = context;
+    if (assignment->template_hash != workload->template_hash &&
+        assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+        assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+        assignment->state != WIRE_ASSIGNMENT_STATE_FAILED)
+        place_account_charge(workload->account, &assignment->requests);
+    return true;
+}
+
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct workload_view *view, struct candidates *candidates)
 {
@@ -251,16 +263,17 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
                               .is_atomic = workload->is_gang && view->pods.active == 0,
                               .order = order};
     struct place_workload own = room_workload(ctx->view, workload, workload->spec);
-    own.running_count = view->pods.active - view->adopted.pods.active;
+    own.running_count = view->pods.updated - view->adopted.pods.updated;
     if (view->pods.active > 0 && view->pods.updated == view->pods.active &&
         workload->vacancies_count == 0)
         workload->settled_size = room_size(workload->spec);
-    own.has_run = view->pods.updated > 0;
     /* A node that started after the loss has never seen the slots assigned. */
     if (workload->vacancies_count > 0 && !own.is_batch && !workload->settled_size.is_known)
         store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_stale_pod,
                                              &pass.has_lost_pods);
     place_account_reset(ctx->control->queue, &workload->account, &own);
+    if (own.running_count < view->pods.active - view->adopted.pods.active)
+        store_each_assignment_of(ctx->view->store, workload->uid, charge_old_pod, workload);
     /* Lost old pods go first, unless the workload was edited since; see `open_time`. */
     add_vacancies(&pass, workload->base_lost_boot_ms != 0);
     add_vacancies(&pass, workload->base_lost_boot_ms == 0);

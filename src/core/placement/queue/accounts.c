@@ -158,11 +158,19 @@ void place_account_reset(struct place_queue *queue, struct place_account **accou
     (*account)->created_wall_ms = workload->created_wall_ms;
     (*account)->hlc = workload->hlc;
     (*account)->is_batch = workload->is_batch;
-    if (workload->has_run)
+    if (workload->running_count > 0)
         queue_add_columns(queue, workload->requests);
     const struct amounts requests = queue_amounts(queue, workload->requests);
     usage_add(&usage, &requests, workload->running_count);
     set_usage(*account, &usage);
+}
+
+void place_account_charge(struct place_account *account, const struct wire_resources *requests)
+{
+    const struct amounts amounts = queue_admitted_amounts(account->queue, requests);
+    struct usage usage = account->usage;
+    usage_add(&usage, &amounts, 1);
+    set_usage(account, &usage);
 }
 
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand)

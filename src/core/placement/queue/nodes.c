@@ -20,16 +20,20 @@ static size_t column_of(const struct place_queue *queue, struct bytes name)
     return column;
 }
 
+static void add_column(struct place_queue *queue, struct bytes name)
+{
+    if (queue->columns_count == COLUMNS_MAX || column_of(queue, name) < queue->columns_count)
+        return;
+    char *text = mem_strndup((const char *)name.data, name.size_bytes);
+    queue->is_device[queue->columns_count] = model_huge_page_bytes(text) == 0;
+    queue->names[queue->columns_count++] = text;
+    queue->knows_nodes = false;
+}
+
 void queue_add_columns(struct place_queue *queue, const struct model_requests *requests)
 {
-    for (size_t i = 0; i < requests->extended_count && queue->columns_count < COLUMNS_MAX; i++) {
-        const char *name = requests->extended[i].name;
-        if (column_of(queue, bytes_of_string(name)) < queue->columns_count)
-            continue;
-        queue->is_device[queue->columns_count] = model_huge_page_bytes(name) == 0;
-        queue->names[queue->columns_count++] = mem_strdup(name);
-        queue->knows_nodes = false;
-    }
+    for (size_t i = 0; i < requests->extended_count; i++)
+        add_column(queue, bytes_of_string(requests->extended[i].name));
 }
 
 bool place_requests_devices(const struct model_requests *requests)
@@ -69,6 +73,14 @@ static struct amounts amounts_of_resources(const struct place_queue *queue,
             amounts.of[column] = resources->devices[i].count;
     }
     return amounts;
+}
+
+struct amounts queue_admitted_amounts(struct place_queue *queue,
+                                      const struct wire_resources *requests)
+{
+    for (size_t i = 0; i < requests->devices_count; i++)
+        add_column(queue, requests->devices[i].name);
+    return amounts_of_resources(queue, requests);
 }
 
 uint32_t queue_places(const struct place_queue *queue, const int64_t *row,

@@ -167,6 +167,9 @@ static inline int64_t *queue_row(const struct place_queue *queue, size_t node, e
 void queue_add_columns(struct place_queue *queue, const struct model_requests *requests);
 struct amounts queue_amounts(const struct place_queue *queue,
                              const struct model_requests *requests);
+/* Also adds the columns, because a node has these resources. */
+struct amounts queue_admitted_amounts(struct place_queue *queue,
+                                      const struct wire_resources *requests);
 /* Returns how many pods with these requests fit in `row`. */
 uint32_t queue_places(const struct place_queue *queue, const int64_t *row,
                       const struct amounts *requests);

@@ -55,7 +55,6 @@ struct place_workload {
     bool is_batch; /* Its pods end by themselves. */
     const struct model_requests *requests; /* Of each of the `running_count` pods. */
     uint32_t running_count;
-    bool has_run; /* A node has admitted `requests`, so its devices exist. */
 };
 
 struct place_queue *place_queue_new(void);
@@ -67,6 +66,8 @@ bool place_queue_is_empty(const struct place_queue *queue);
  * the current ones afterward. Both functions copy their arguments. O(log entries). */
 void place_account_reset(struct place_queue *queue, struct place_account **account,
                          const struct place_workload *workload);
+/* Records a running pod that `running_count` omits, because it has other requests. */
+void place_account_charge(struct place_account *account, const struct wire_resources *requests);
 /* Returns the number of the entry that has the pods, from 1. That is an earlier one if it is alike.
  * O(nodes + entries of the account). */
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand);
