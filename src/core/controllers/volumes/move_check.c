@@ -67,20 +67,6 @@ static void report_siblings(const struct control_view *view, const struct contro
             report_companion(view, siblings.items[i].pvc, move);
 }
 
-static bool has_capacity(const struct model_workload *spec, const struct control_member *member,
-                         char ret_reason[static PLACE_REASON_BYTES])
-{
-    struct place_allocator allocator;
-    place_allocator_init(&allocator, &member->record->capacity);
-    allocator.pods = (uint32_t)member->allocated.pods;
-    allocator.cpu_milli = member->allocated.cpu_milli;
-    allocator.memory_bytes = member->allocated.memory_bytes;
-    allocator.ephemeral_bytes = member->allocated.ephemeral_bytes;
-    bool fits = place_allocator_fits(&allocator, spec, ret_reason);
-    place_allocator_fini(&allocator);
-    return fits;
-}
-
 enum mounter_fit mounter_fit(const struct control *control, const struct control_view *view,
                              const struct mounter *mounter, const struct control_member *member,
                              char ret_reason[static PLACE_REASON_BYTES])
@@ -95,7 +81,13 @@ enum mounter_fit mounter_fit(const struct control *control, const struct control
     affinity_fini(&affinity);
     if (is_excluded)
         return FIT_NEVER;
-    return has_capacity(mounter->spec, member, ret_reason) ? FIT_NOW : FIT_LATER;
+    struct wire_node_status space;
+    const struct wire_node_status *status =
+        store_node_status_transient(view->store, member->node, &space);
+    const struct wire_resources used = status != NULL ? status->allocated : member->allocated;
+    return place_is_short(&mounter->spec->requests, &used, &member->record->capacity, ret_reason)
+               ? FIT_LATER
+               : FIT_NOW;
 }
 
 static bool can_run(const struct control *control, const struct control_view *view,
