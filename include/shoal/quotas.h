@@ -25,7 +25,7 @@ bool core_quota_check(struct core *core, const json_t *implicit, const char *key
 /* Returns a new map from the quota's resources to their usage in thousandths, or NULL if the
  * namespace is too large to check. */
 json_t *core_quota_usage(struct core *core, const json_t *implicit, json_t *quota);
-/* Measures LIMIT_NAMESPACE_QUOTA_BYTES. O(unfinished workloads of the namespaces with quotas). */
-struct limit_usage core_quota_limit(const struct core *core);
+/* Measures the limits on quotas, replicas and autoscalers. O(unfinished workloads). */
+void core_measure_workload_limits(const struct core *core, struct limits *limits);
 
 #endif

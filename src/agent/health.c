@@ -10,6 +10,7 @@
 #include "host_info.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/audit_log.h"
+#include "network/on_demand.h"
 #include "network/policies.h"
 #include "os/space.h"
 #include "pods/closed_ports.h"
@@ -30,7 +31,7 @@
 
 struct health {
     uv_timer_t timer;
-    struct limit_usage open_files, quota_bytes; /* As last measured. */
+    struct limits costly; /* As last measured. */
     boot_ms_t costly_due_boot_ms;
     struct incompatible_peer {
         struct address address;
@@ -53,8 +54,10 @@ static void measure_costly(struct agent *agent)
     if (now_boot_ms >= agent->health->costly_due_boot_ms) {
         struct api_process process;
         metrics_process(agent, &process);
-        agent->health->open_files = (struct limit_usage){process.files_count, process.files_max};
-        agent->health->quota_bytes = core_quota_limit(agent->core);
+        agent->health->costly.of[LIMIT_OPEN_FILES] =
+            (struct limit_usage){process.files_count, process.files_max};
+        core_measure_workload_limits(agent->core, &agent->health->costly);
+        on_demand_measure_limits(agent, &agent->health->costly);
         agent->health->costly_due_boot_ms = now_boot_ms + COSTLY_USAGE_MS;
     }
 }
@@ -64,7 +67,8 @@ void health_measure_limits(void *context, struct limits *ret_limits)
     struct agent *agent = context;
     struct limit_usage *of = ret_limits->of;
     struct disk_usage state;
-    *ret_limits = (struct limits){.of = {{0}}};
+    measure_costly(agent);
+    *ret_limits = agent->health->costly;
     disk_usage(agent->disk, &state);
     core_measure_limits(agent->core, ret_limits);
     api_measure_limits(agent->api, ret_limits);
@@ -72,9 +76,6 @@ void health_measure_limits(void *context, struct limits *ret_limits)
     of[LIMIT_POLICY_PERCENT] = (struct limit_usage){policies_budget_percent(agent), 100};
     of[LIMIT_DISK_BYTES] = disk_space(agent->options->data_dir);
     of[LIMIT_STATE_FILE_BYTES] = (struct limit_usage){state.used_bytes, state.file_bytes_max};
-    measure_costly(agent);
-    of[LIMIT_OPEN_FILES] = agent->health->open_files;
-    of[LIMIT_NAMESPACE_QUOTA_BYTES] = agent->health->quota_bytes;
     of[LIMIT_CSI_MOUNTS] = csi_mounts_usage(agent->csi);
     of[LIMIT_PEER_CONNECTIONS] =
         (struct limit_usage){net_stats(agent->net)->connections_count, NET_CONNECTIONS_MAX};

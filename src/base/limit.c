@@ -75,6 +75,17 @@ static const struct limit_info infos[LIMITS_COUNT] = {
                                      "merge its ResourceQuotas, or delete workloads"},
     [LIMIT_CSI_MOUNTS] = {"csi_mounts", "CSIMountLimit", "mounts of CSI volumes",
                           "run fewer pods with CSI volumes on this node"},
+    [LIMIT_REPLICAS] = {"replicas", "ReplicaLimit", "replicas of one workload",
+                        "split the workload"},
+    [LIMIT_AUTOSCALER_SAMPLES] = {"autoscaler_samples", "AutoscalerSampleLimit",
+                                  "samples for autoscalers",
+                                  "autoscale fewer pods, or use fewer metrics"},
+    [LIMIT_WAKE_PORTS] = {"wake_ports", "WakePortLimit", "Service ports that wake workloads",
+                          "scale fewer workloads to zero"},
+    [LIMIT_NAMESPACE_WAKE_PORTS] =
+        {"namespace_wake_ports", "NamespaceWakePortLimit",
+         "Service ports that wake the workloads of one namespace",
+         "move some of its workloads that scale to zero to another namespace"},
 };
 
 const struct limit_info *limit_info(enum limit limit)

@@ -8,6 +8,7 @@
 #include "base/bisect.h"
 #include "base/compare.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "held_connections.h"
 #include "model/decode/service_range.h"
 #include "network_internal.h"
@@ -411,6 +412,23 @@ uint16_t on_demand_queue(const struct agent *agent, struct error *error)
     const struct on_demand *state = agent->network->on_demand;
     *error = state->count > 0 ? state->queue_error : ERROR_INIT;
     return state->count > 0 && state->queue != NULL ? hold_queue_number(state->queue) : 0;
+}
+
+void on_demand_measure_limits(const struct agent *agent, struct limits *limits)
+{
+    const struct on_demand *state = agent->network->on_demand;
+    const size_t count = state != NULL ? state->count : 0;
+    json_auto_t *counts = json_object();
+    uint64_t largest_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *name = state->ports[i].namespace_name;
+        const json_int_t own_count = json_integer_value(json_object_get(counts, name)) + 1;
+        (void)json_object_set_new(counts, name, json_integer(own_count));
+        largest_count = max_u64(largest_count, (uint64_t)own_count);
+    }
+    limits->of[LIMIT_WAKE_PORTS] = (struct limit_usage){count, ON_DEMAND_PORTS_MAX};
+    limits->of[LIMIT_NAMESPACE_WAKE_PORTS] =
+        (struct limit_usage){largest_count, NAMESPACE_PORTS_MAX};
 }
 
 void on_demand_open(struct agent *agent, void (*on_change)(struct agent *agent))

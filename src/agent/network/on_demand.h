@@ -4,6 +4,7 @@
 #define SHOAL_AGENT_NETWORK_ON_DEMAND_H
 
 #include "base/error.h"
+#include "base/limit.h"
 #include "service/service.h"
 
 struct agent;
@@ -24,6 +25,7 @@ bool on_demand_holds(struct agent *agent, const struct service *service, size_t 
 const struct service *on_demand_next_outdated(const struct agent *agent);
 /* Returns the number of the hold queue, or 0. Sets `error` if it is needed and did not open. */
 uint16_t on_demand_queue(const struct agent *agent, struct error *error);
+void on_demand_measure_limits(const struct agent *agent, struct limits *limits);
 
 /* Visits the objects that count connections, with whether they have had any since the last call. */
 void on_demand_each_activity(struct agent *agent,

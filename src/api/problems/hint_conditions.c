@@ -161,6 +161,11 @@ static const struct {
      "Delete the unused ones of `shoal get services -A`, or make them headless."},
     {"QuotaSizeLimit",
      "Merge the quotas that `shoal get resourcequotas -A` lists, or delete workloads."},
+    {"ReplicaLimit", "Split the largest workload."},
+    {"AutoscalerSampleLimit", "Autoscale fewer pods, or use fewer metrics."},
+    {"WakePortLimit", "Scale fewer workloads to zero."},
+    {"NamespaceWakePortLimit",
+     "Move some of the workloads that scale to zero to another namespace."},
     {"CSIMountLimit", "Run fewer pods with CSI volumes on {name}."},
 };
 #define CONDITIONS_COUNT (sizeof(conditions) / sizeof(conditions[0]))

@@ -40,11 +40,13 @@ static bool measure_quota(void *context, const struct store_object *quota)
     return true;
 }
 
-struct limit_usage core_quota_limit(const struct core *core)
+void core_measure_workload_limits(const struct core *core, struct limits *limits)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct quota_survey survey = {.core = core};
     store_each_object(core->store, model_key_prefix(&model_kind_resourcequota, NULL, prefix),
                       measure_quota, &survey);
-    return (struct limit_usage){survey.largest_bytes, MODEL_QUOTA_COST_BYTES_MAX};
+    control_measure_limits(core->control, limits);
+    limits->of[LIMIT_NAMESPACE_QUOTA_BYTES] =
+        (struct limit_usage){survey.largest_bytes, MODEL_QUOTA_COST_BYTES_MAX};
 }

@@ -133,7 +133,7 @@ static void record_rate(struct autoscalers *autoscalers, uint64_t node,
 {
     struct rate_entry probe = rate_probe(rate->object_uid, node);
     struct rate_entry *entry = RB_FIND(rates_by_object, &autoscalers->rates, &probe);
-    if (entry == NULL && autoscalers->rates_count == RATES_MAX)
+    if (entry == NULL && autoscalers->rates_count == USAGES_MAX)
         return;
     if (entry == NULL) {
         entry = MEM_NEW(struct rate_entry);
@@ -160,7 +160,7 @@ static void record_gauge(struct autoscalers *autoscalers, const struct wire_pod_
 {
     struct gauge_entry probe = gauge_probe(metric->pod_uid, metric->metric_hash);
     struct gauge_entry *entry = RB_FIND(gauges_by_pod, &autoscalers->gauges, &probe);
-    if (entry == NULL && autoscalers->gauges_count == GAUGES_MAX)
+    if (entry == NULL && autoscalers->gauges_count == USAGES_MAX)
         return;
     if (entry == NULL) {
         entry = MEM_NEW(struct gauge_entry);

@@ -10,12 +10,9 @@
 #include "base/tree.h"
 #include "wire/wire.h"
 
-/* Maximum number of pods with stored usage. Further reports are dropped. */
+/* Limits the usages, the request rates and the metric values separately. Further ones are dropped.
+ */
 #define USAGES_MAX 65536
-/* Maximum number of stored (object, node) request rates. */
-#define RATES_MAX 65536
-/* Maximum number of stored (pod, metric) values. */
-#define GAUGES_MAX 65536
 /* Lifetime of a usage report. It spans three reports, so two may be lost. */
 #define USAGE_TTL_MS (3 * SCALING_STEP_MS)
 

@@ -152,17 +152,33 @@ START_TEST(replicas_heal_at_the_limits)
 }
 END_TEST
 
+static uint64_t usage_of(enum limit limit)
+{
+    struct limits limits = {.of = {{0}}};
+    core_measure_workload_limits(c.peers[0].core, &limits);
+    return limits.of[limit].used;
+}
+
+START_TEST(the_limit_on_replicas_ignores_jobs)
+{
+    start(0, 0);
+    apply_deployment();
+    ck_assert(apply_job(1, "completions: 9,"));
+    ck_assert_uint_eq(usage_of(LIMIT_REPLICAS), 3);
+}
+END_TEST
+
 START_TEST(a_quota_counts_finished_jobs_without_reading_them)
 {
     start(0, 0);
     ck_assert(apply(
         "resourcequotas/default/q",
         "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {pods: '9'}}}"));
-    const uint64_t empty_bytes = core_quota_limit(c.peers[0].core).used;
+    const uint64_t empty_bytes = usage_of(LIMIT_NAMESPACE_QUOTA_BYTES);
     run_jobs(5);
-    ck_assert_uint_eq(core_quota_limit(c.peers[0].core).used, empty_bytes);
+    ck_assert_uint_eq(usage_of(LIMIT_NAMESPACE_QUOTA_BYTES), empty_bytes);
     ck_assert(apply_job(5, ""));
-    ck_assert_uint_gt(core_quota_limit(c.peers[0].core).used, empty_bytes);
+    ck_assert_uint_gt(usage_of(LIMIT_NAMESPACE_QUOTA_BYTES), empty_bytes);
     json_auto_t *quota = json_pack("{s:{s:s}, s:{s:{s:s, s:s}}}", "metadata", "namespace",
                                    "default", "spec", "hard", "pods", "9", "count/jobs.batch", "9");
     json_auto_t *used = core_quota_usage(c.peers[0].core, NULL, quota);
@@ -210,6 +226,7 @@ int main(void)
     tcase_add_loop_test(tcase, finished_jobs_are_not_reconciled_for_other_changes, 0, 2);
     tcase_add_test(tcase, the_mirrors_of_finished_pods_are_not_reconciled_either);
     tcase_add_loop_test(tcase, replicas_heal_at_the_limits, 0, 2);
+    tcase_add_test(tcase, the_limit_on_replicas_ignores_jobs);
     tcase_add_test(tcase, a_quota_counts_finished_jobs_without_reading_them);
     tcase_add_test(tcase, peers_keep_the_finished_pods_of_a_restarted_node);
     suite_add_tcase(suite, tcase);

@@ -10,6 +10,7 @@
 
 #include <jansson.h>
 
+#include "base/limit.h"
 #include "base/time.h"
 #include "effect/effects.h"
 #include "placement/allocator.h"
@@ -360,6 +361,8 @@ void control_set_devices(struct control *control, const struct wire_resources *c
 /* Returns `reserved_for` of this node's status. */
 struct bytes control_reserved_for(const struct control *control);
 const struct place_allocator *control_allocator(const struct control *control);
+/* Measures LIMIT_REPLICAS and LIMIT_AUTOSCALER_SAMPLES. O(unfinished workloads). */
+void control_measure_limits(const struct control *control, struct limits *limits);
 uint64_t control_reconciles_count(const struct control *control);
 /* `control_pods_count` counts local pods. `control_running` counts unfinished local pods plus the
  * start permits that this node has yet to hand over. O(pods + workloads). */
