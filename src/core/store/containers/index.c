@@ -42,6 +42,7 @@ void index_fini(struct index *index)
         mem_free(index->runs[i]);
     mem_free(index->runs);
     mem_free(index->heads);
+    mem_free(index->finger);
     index_init_hashed(index, index->compare, index->hash, index->context);
 }
 
@@ -111,7 +112,7 @@ static uint32_t expected_offset(const struct index *index, size_t at, uint64_t h
     return offset < count ? (uint32_t)offset : count - 1;
 }
 
-struct index_at index_lower(const struct index *index, const void *probe)
+static struct index_at search_runs(const struct index *index, const void *probe)
 {
     const uint64_t hash = hash_of(index, probe);
     const uint16_t tag = tag_of(hash);
@@ -140,6 +141,30 @@ struct index_at index_lower(const struct index *index, const void *probe)
     if (low == run->count)
         at = (struct index_at){.run = at.run + 1};
     return at;
+}
+
+/* Checks whether `*at` or the next position is the result of a search. `*at` may be invalid. */
+static bool search_near(const struct index *index, const void *probe, struct index_at *at)
+{
+    uint32_t id = index_get(index, *at);
+    if (id == INDEX_NONE && (at->run != index->runs_count || at->offset != 0))
+        return false;
+    if (id == INDEX_NONE || compare(index, probe, id) <= 0) {
+        id = index_before(index, *at);
+        return id == INDEX_NONE || compare(index, probe, id) > 0;
+    }
+    *at = index_next(index, *at);
+    id = index_get(index, *at);
+    return id == INDEX_NONE || compare(index, probe, id) <= 0;
+}
+
+struct index_at index_lower(const struct index *index, const void *probe)
+{
+    if (index->finger == NULL)
+        return search_runs(index, probe);
+    if (!search_near(index, probe, index->finger))
+        *index->finger = search_runs(index, probe);
+    return *index->finger;
 }
 
 uint32_t index_get(const struct index *index, struct index_at at)
@@ -214,6 +239,8 @@ static void runs_add(struct index *index, size_t position, struct index_run *run
 {
     if (index->hash != NULL)
         MEM_GROW(index->heads, index->runs_count, index->heads_capacity);
+    else if (index->finger == NULL && index->runs_count > 0)
+        index->finger = MEM_NEW(struct index_at);
     MEM_GROW(index->runs, index->runs_count, index->runs_capacity);
     size_t moved = index->runs_count++ - position;
     memmove(index->runs + position + 1, index->runs + position, moved * sizeof(index->runs[0]));

@@ -38,6 +38,9 @@ struct index {
     const void *context;
     struct index_run **runs;
     uint64_t *heads; /* The hash of each run's first item, if `hash` is set. */
+    /* The result of the last search, if the index has no hash and has had several runs. Most
+     * searches are for the same item or the next one, and then take two comparisons. */
+    struct index_at *finger;
     size_t runs_count, runs_capacity, heads_capacity;
     uint32_t count;
 };

@@ -119,6 +119,28 @@ START_TEST(equals_a_sorted_set)
 }
 END_TEST
 
+static size_t comparisons_count;
+
+static int compare_counted(const void *context, const void *probe, uint32_t id)
+{
+    (void)context;
+    comparisons_count++;
+    return (int)*(const uint32_t *)probe - (int)id;
+}
+
+START_TEST(searches_in_order_take_constant_time)
+{
+    struct index index;
+    index_init(&index, compare_counted, NULL);
+    for (uint32_t id = 0; id < 10000; id++)
+        index_insert(&index, &id, id);
+    for (uint32_t id = 0; id < 10000; id++)
+        ck_assert(index_find(&index, &id) == id && index_find(&index, &id) == id);
+    ck_assert_uint_le(comparisons_count, 8 * 10000);
+    index_fini(&index);
+}
+END_TEST
+
 START_TEST(slab_reuses_numbers_and_zeroes)
 {
     struct slab slab;
@@ -270,6 +292,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, equals_a_sorted_set, 0, 2 * ORDERS);
+    tcase_add_test(tcase, searches_in_order_take_constant_time);
     tcase_add_test(tcase, slab_reuses_numbers_and_zeroes);
     tcase_add_test(tcase, blobs_keep_their_contents);
     tcase_add_test(tcase, delta_round_trip);
