@@ -91,7 +91,8 @@ struct preemptor {
     struct budgets budgets;
     struct place_occupant *occupants; /* Those of the node that was examined last. */
     size_t count, capacity;
-    bool lacks_profile; /* The priority of some pod was not known yet. */
+    /* The result may change without an event: a profile is missing, or a decline will expire. */
+    bool is_provisional;
 };
 
 static struct preemptor preemptor_of(const struct reconcile_context *ctx,
@@ -155,7 +156,7 @@ static bool add_occupant(void *context, const struct wire_assignment *assignment
     const struct pod_profile *profile =
         workload != NULL ? profile_find(workload, assignment->template_hash, assignment->mutation)
                          : NULL;
-    preemptor->lacks_profile |= profile == NULL;
+    preemptor->is_provisional |= profile == NULL;
     MEM_GROW(preemptor->occupants, preemptor->count, preemptor->capacity);
     struct place_occupant *occupant = &preemptor->occupants[preemptor->count++];
     *occupant =
@@ -329,8 +330,11 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
         const uint64_t node = preferences.nodes[i].node;
         const bool is_compared =
             workload->controller->per_node ? node == ctx->control->config.node : i < NODES_MAX;
-        if (!is_compared || !is_resolvable(why_declined(ctx->view, workload, &slot, node)) ||
-            is_off_limits(preemptor, node) ||
+        if (!is_compared)
+            continue;
+        const bool has_declined = !is_resolvable(why_declined(ctx->view, workload, &slot, node));
+        preemptor->is_provisional |= has_declined && node == ctx->control->config.node;
+        if (has_declined || is_off_limits(preemptor, node) ||
             room_on_node(ctx->control, ctx->view, workload, preemptor->spec, ordinal, node)
                 .is_reserved ||
             !choose_victims(preemptor, member_of(ctx->view, node), &price))
@@ -400,7 +404,7 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     const uint64_t node = cheapest_node(&preemptor, is_own ? &own : candidates, ordinal);
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, version->spec->template_hash);
     /* The queue reports when the nodes change, but only to the pods that are in it. */
-    if (node != 0 || preemptor.lacks_profile ||
+    if (node != 0 || preemptor.is_provisional ||
         (candidates->count + own.count > 0 && (vacancy == NULL || vacancy->entry == 0)))
         workload_schedule(control, workload, ctx->view->now.boot_ms + RETRY_MS);
     if (node == control->config.node && victims_help_here(&preemptor) &&
