@@ -207,7 +207,7 @@ static bool awaits_rivals(const struct reconcile_context *ctx, struct control_wo
     if (workload->vacancies_count > 0 &&
         !workload_has_reached(ctx, workload, ctx->control->requeued_boot_ms))
         return true;
-    workload->has_rivals = false;
+    workload->has_rivals = deaths_pause_end(workload, now_boot_ms) > now_boot_ms;
     for (uint32_t i = 0; i < workload->vacancies_count && has_rivals; i++)
         if (workload->vacancies[i].entry != 0 &&
             workload->vacancies[i].room_boot_ms != BOOT_MS_NEVER)
