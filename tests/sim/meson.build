@@ -59,6 +59,7 @@ foreach name, options : {
   'gangs-wait-for-each-other': '--no-api --nodes 2 --seed 831 --duration 60 --no-faults --queue',
   'preemption-after-a-full-disk': '--nodes 2 --seed 32007 --queue',
   'backoffs-end-together': '--nodes 1 --seed 31026 --queue',
+  'coordinator-never-knew-the-holder': '--nodes 6 --seed 36059 --queue',
   'paused-undo-after-restart': '--nodes 4 --seed 2293 --edits',
   'ordered-set-after-restart': '--nodes 4 --seed 237 --edits',
   'old-set-unknown-after-restart': '--nodes 4 --seed 7061 --edits',

@@ -13,6 +13,8 @@
 #define LEFT_MS 5000
 /* After a partition, peers return one by one. All of them are contacted within this time. */
 #define RETURN_MS 10000
+/* How long each node leaves a verdict to the one before it. */
+#define VERDICT_TURN_MS 30000
 /* A Pod is not failed once its node has been absent longer than this. After a day, a partitioned
  * node forgets its peers, and could mistake itself for the majority. */
 #define ABSENCE_MS_MAX (UINT64_C(12) * 3600 * 1000)
@@ -253,8 +255,9 @@ static bool peers_are_returning(const struct control_view *view)
     return false;
 }
 
-/* Fails the slot if the node that holds its permit is gone. Only the coordinator records this, and
- * only if it can reach at least half of the nodes. */
+/* Fails the slot if the node that holds its permit is gone. The coordinator records this, if it can
+ * reach at least half of the nodes. Its successors follow in turn, because it may have joined too
+ * late to know the holder. */
 static void watch_holder(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct pod_info *started, const struct permit *permit)
 {
@@ -280,7 +283,7 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
         return;
     requeue_after(ctx, workload, RETRY_MS);
     if (!view->may_heal || view->is_minority ||
-        object_coordinator(view, object) != ctx->control->config.node)
+        view->now.boot_ms < end_boot_ms + (boot_ms_t)object_rank(ctx, object) * VERDICT_TURN_MS)
         return;
     if (!is_removed && peers_are_returning(view))
         return;
