@@ -41,9 +41,10 @@ struct sim_queue {
     struct wire_device_count capacities[QUEUE_NODES_MAX];
     uint32_t idle_s[QUEUE_NODES_MAX]; /* How long each node has had idle units without a reason. */
     uint64_t changed_ms;              /* When a pod was last assigned, started, stopped or ended. */
-    uint64_t progress_ms;             /* When a pod other than a filler last started. */
+    uint64_t progress_ms;             /* When a pod up to `last_work` last started. */
     json_t *assigned;                 /* Its keys are the UIDs of the pods that had a node. */
     uint32_t count;
+    uint32_t last_work; /* The index of the last workload that is not a filler. */
     struct queued all[QUEUE_WORKLOADS_MAX];
 };
 

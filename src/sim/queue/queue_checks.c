@@ -135,7 +135,7 @@ static void note_start(struct sim *sim, const struct sim_node *node, struct queu
     const bool runs_once = !job->has_retries && !job->is_gang && !durability_lost_disks(sim);
     pod->ends_ms = sim->now_ms + job->run_ms;
     job->rank_nodes[pod->slot.ordinal] |= (uint8_t)(job->is_gang << node->index);
-    if (!job->is_filler)
+    if (job <= &sim->queue->all[sim->queue->last_work]) /* An older filler rightly goes first. */
         sim->queue->progress_ms = sim->now_ms;
     if (++job->starts_count[pod->slot.ordinal] > 1 && (job->is_calm || runs_once))
         sim_break(sim, "invariant 266: slot %u of %s starts twice", pod->slot.ordinal, job->key);

@@ -54,6 +54,7 @@ static void submit(struct sim *sim, struct submission what)
         return;
     const uint32_t number = queue->count++, tenant = roll(sim, 1, queue->namespaces_count);
     struct queued *workload = &queue->all[number];
+    queue->last_work = what.is_filler ? queue->last_work : number;
     *workload = (struct queued){.run_ms = roll(sim, 2000, RUN_MS_MAX - 2000),
                                 .is_filler = what.is_filler,
                                 .is_calm = queue->is_calm};
@@ -216,7 +217,8 @@ static void outlast_fillers(struct sim *sim)
             waits |= entry->waits;
             if (stalled_ms > STUCK_MS || (entry->waits && stalled_ms > STARVED_MS &&
                                           sim->now_ms > waits_since_ms + STARVED_MS))
-                sim_break(sim, "invariant 264: %s waits, and only fillers have started for %u s",
+                sim_break(sim,
+                          "invariant 264: %s waits, and only later fillers have started for %u s",
                           job->key, (unsigned)(stalled_ms / 1000));
         }
         waits_since_ms = waits ? waits_since_ms : sim->now_ms;
