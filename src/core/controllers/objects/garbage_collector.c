@@ -1,6 +1,7 @@
 /* The garbage collector: deletes objects whose namespace or owners were all deleted. Only a
  * tombstone counts, because an unknown owner or namespace may still be in transit. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -15,6 +16,7 @@
 #include "model/object/statefulset_retention.h"
 #include "namespaces.h"
 #include "object_controller.h"
+#include "state/owner_index.h"
 #include "templates/saved.h"
 
 /* How long to wait for an unknown owner to arrive, such as from a briefly partitioned node. */
@@ -68,6 +70,39 @@ static bool is_retained_by(const struct store *store, const char *key,
     return store_retains_pvcs(store, owner->key, owner->uid);
 }
 
+/* Returns true if a StatefulSet still wants a pod with this key. */
+static bool is_wanted_by_set(const struct store *store, const char *pod_key)
+{
+    struct model_key key;
+    struct model_workload spec;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    char *dash = model_key_parse(pod_key, &key) && model_kind_info(key.kind)->standalone
+                     ? strrchr(key.name, '-')
+                     : NULL;
+    if (dash == NULL)
+        return false;
+    *dash = '\0';
+    key.kind = model_kind_statefulset.kind;
+    const struct store_object *set = store_object(store, model_key_format(&key, text));
+    if (set == NULL || model_workload_decode(set->body, &spec, &ERROR_INIT) < 0)
+        return store_raw_object(store, text) != NULL;
+    workload_apply_autoscaling(store, text, &spec);
+    const bool wants =
+        !model_deletion_of(set->body).marked &&
+        controller_wants(&controller_statefulset, &spec, (uint32_t)strtoul(dash + 1, NULL, 10));
+    model_workload_fini(&spec);
+    return wants;
+}
+
+/* Returns true if the object is or owns a PVC, and its owner is a pod that was merely replaced.
+ * `concerns` has no `control`, and accepts such an object in any case. */
+static bool outlives_pod(const struct object_view *view, const struct model_owner *owner)
+{
+    return view->control != NULL && store_retains_pvcs(view->store, owner->key, owner->uid) &&
+           owned_may_include_pvc(&view->control->tasks, view->object->key) &&
+           is_wanted_by_set(view->store, owner->key);
+}
+
 /* Returns true if the owner was discarded as a duplicate, and the object is one that a controller
  * generated for it. Whatever holds or creates volumes is kept. */
 static bool is_discarded_with(const struct object_view *view, const struct model_owner *owner)
@@ -93,7 +128,7 @@ static enum owners owners_of(const struct object_view *view)
         const struct store_object *owner = store_object(view->store, owners[i].key);
         if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0)
             return OWNERS_LIVE;
-        if (is_orphaned_by(view, &owners[i]) ||
+        if (is_orphaned_by(view, &owners[i]) || outlives_pod(view, &owners[i]) ||
             is_retained_by(view->store, view->object->key, &owners[i]))
             continue;
         deleted_count += is_owner_deleted(view->store, owners, count, i) ||
@@ -321,14 +356,15 @@ static bool find_dangling(const struct object_view *view, struct model_owner *re
     return false;
 }
 
-/* Finds a PVC's reference to a deleted StatefulSet that has retained it. */
+/* Finds a PVC's reference to a deleted StatefulSet or pod that has retained it. */
 static bool find_retaining(const struct object_view *view, struct model_owner *ret_owner)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     size_t count = model_owners_of(view->object->body, owners);
     for (size_t i = 0; i < count; i++)
-        if (store_retains_pvcs(view->store, owners[i].key, owners[i].uid) &&
-            model_is_named_after_set(view->object->key, owners[i].key)) {
+        if (outlives_pod(view, &owners[i]) ||
+            (store_retains_pvcs(view->store, owners[i].key, owners[i].uid) &&
+             model_is_named_after_set(view->object->key, owners[i].key))) {
             *ret_owner = owners[i];
             return true;
         }

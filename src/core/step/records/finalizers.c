@@ -6,6 +6,7 @@
 #include "core_internal.h"
 #include "model/object/namespace.h"
 #include "model/object/statefulset_retention.h"
+#include "model/pod/mirror.h"
 
 /* Returns true for a Namespace that outlives its contents. */
 static bool is_terminating_namespace(const struct store_object *current,
@@ -48,6 +49,10 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
     /* An update becomes a deletion if it removes the last finalizer, and may change the policy. */
     write->retains_pvcs = model_retains_pvcs(write->key, current->body) ||
                           model_retains_pvcs(write->key, write->body);
+    /* No client has asked for this deletion, or a mark hides who did (docs/adr/0267). */
+    if ((write->by_controller || deletion.marked) && is_workload(current) &&
+        model_key_kind(current->key)->standalone && model_pod_is_mirror(current->body))
+        write->retains_pvcs = true;
     /* Skip foreground deletion for an object without dependents. A Pod needs none either, because
      * it terminates before it disappears. */
     foreground =

@@ -282,6 +282,41 @@ START_TEST(a_partition_deletes_no_pvc_of_a_pod_with_a_finalizer)
 }
 END_TEST
 
+/* The pod is fenced, fenced with a finalizer, deleted by a client, or scaled away. */
+START_TEST(a_pvc_outlives_a_pod_that_is_only_replaced)
+{
+    const char *pvc = "persistentvolumeclaims/default/data", *lock = "configmaps/default/lock";
+    const char *set = workloads[WORKLOADS - 1].key;
+    const int ending = _i / 2;
+    const bool is_direct = _i % 2 == 0;
+    put(set, workloads[WORKLOADS - 1].manifest);
+    put(lock, "{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'lock'}}");
+    put(pvc, "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'data'},'spec':"
+             "{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Mi'}}}}");
+    store_mirror();
+    add_owner(lock, chosen.key, chosen.as_owner.uid);
+    add_owner(pvc, is_direct ? chosen.key : lock, get(is_direct ? chosen.key : lock).uid);
+    settle();
+    if (ending == 1)
+        set_finalizers(json_pack("[s]", "example.com/f"));
+    else if (ending == 2)
+        delete_as(chosen.key, false, false);
+    else if (ending == 3)
+        put(set, APPS("StatefulSet", 0, "a:1"));
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; i < PEERS; i++)
+            cluster_cut(&c, chosen.peer, i, ending < 2 && round == 0);
+        cluster_run(&c, 40000);
+    }
+    if (ending == 1)
+        set_finalizers(json_array());
+    ck_assert(core_is_deleted(c.peers[0].core, chosen.key, chosen.as_owner.uid));
+    ck_assert_int_eq(cluster_has(&c, 0, pvc), ending < 2);
+    ck_assert_int_eq(cluster_has(&c, 0, lock), ending < 2 && !is_direct);
+    ck_assert(ending >= 2 || !model_is_owned_by(get(pvc).body, chosen.as_owner.uid));
+}
+END_TEST
+
 /* ---- Release and adoption */
 
 START_TEST(a_released_pod_keeps_running_and_is_replaced)
@@ -609,6 +644,7 @@ int main(void)
     tcase_add_test(tcase, what_a_pod_owns_is_deleted_with_it);
     tcase_add_test(tcase, a_mirror_outlives_an_unreachable_node);
     tcase_add_loop_test(tcase, a_lost_pod_with_a_finalizer_terminates, 0, WORKLOADS);
+    tcase_add_loop_test(tcase, a_pvc_outlives_a_pod_that_is_only_replaced, 0, 8);
     tcase_add_loop_test(tcase, a_partition_deletes_no_pvc_of_a_pod_with_a_finalizer, 0, 6);
     tcase_add_loop_test(tcase, a_released_pod_keeps_running_and_is_replaced, 0, ORPHANERS);
     tcase_add_test(tcase, a_replica_set_adopts_and_releases_a_pod);
