@@ -8,6 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/key_namespace.h"
+#include "model/object/volume_copy.h"
 
 #define MINUTE_MS    60000
 #define DAY_MS       UINT64_C(86400000)
@@ -352,18 +353,18 @@ bool model_backup_has_expired(const struct model_backup_record *record, uint32_t
 }
 
 /* A node that lost its volume in a failover may still write backups, with an older epoch. */
-static bool is_newer(const struct model_backup_mark *a, const struct model_backup_mark *b)
-{
-    return a->epoch != b->epoch ? a->epoch > b->epoch : a->sequence > b->sequence;
-}
-
 size_t model_backup_newest(struct model_backup_marks marks, uint64_t subject,
                            wall_ms_t until_wall_ms)
 {
+    struct model_copy_choice choice = {.passes_over = false};
     size_t best = marks.count;
-    for (size_t i = 0; i < marks.count; i++)
-        if (marks.items[i].subject == subject && marks.items[i].run_wall_ms <= until_wall_ms &&
-            (best == marks.count || is_newer(&marks.items[i], &marks.items[best])))
+    for (size_t i = 0; i < marks.count; i++) {
+        const struct model_backup_mark *mark = &marks.items[i];
+        const struct model_copy copy = {.epoch = mark->epoch,
+                                        .position = mark->sequence,
+                                        .is_usable = mark->run_wall_ms <= until_wall_ms};
+        if (mark->subject == subject && model_copy_choose(&choice, copy) == MODEL_COPY_CHOSEN)
             best = i;
+    }
     return best;
 }
