@@ -37,7 +37,8 @@ enum core_release core_volumes_release(const struct core *core);
  * 0, to the best node: {node, nodeName, nowMs, claims: [{name, from, epoch, fenced, instantMs,
  * replaced, uncertain}]}. "replaced" is true if the replica is from before a restore or an
  * adoption, and "uncertain" if it may also lack writes from before its instant. "unfit" says why
- * the pods could not run there, if so. Changes nothing. O(workloads). */
+ * the pods could not run there, if so. "newer" names a node with a newer replica. Changes nothing.
+ * O(workloads). */
 json_t *core_failover_plan(struct core *core, const char *claim_key, uint64_t node,
                            struct error *error);
 /* Checks a VOLUME_FAILOVER_REQUESTED for this node, and returns its progress: {done, waitsFor}. */

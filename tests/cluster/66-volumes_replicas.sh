@@ -13,6 +13,7 @@ _exports_loss() {
 }
 
 case_a_volume_fails_over_after_the_only_voter_is_lost() {
+    local failed_over_ms
     discard_cluster
     machines_make 2
     cluster_start 2
@@ -40,13 +41,13 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     expect_soon 20 "the note" status_says m2 "may be lost, for up to"
     expect_soon 20 "the metric" _exports_loss m2
 
+    failed_over_ms=$(date +%s%3N)
     machine_power_on m1
     cluster_agent_start m1
     # It was its own majority, so it must catch up before it trusts its binding.
     expect_soon 60 "the uncordon" machine_exec m1 shoal uncordon m1
-    expect_soon 60 "the old copy is kept" status_says m2 "1 orphaned volume"
-    expect_soon 90 "the old node gets a replica" has_replica_since m1 0
-    expect_equal "the old copy is unchanged" start "$(<"$(data_of m1)/volumes/$(diary_volume)/data/diary")"
+    expect_soon 90 "the old node has the replica" has_replica_since m1 "$failed_over_ms"
+    expect_soon 20 "it lost nothing, so it keeps no other copy" has_no_orphans
     discard_cluster
 }
 

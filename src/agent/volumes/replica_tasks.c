@@ -10,6 +10,7 @@
 #include "pvc.h"
 #include "state/step.h"
 #include "transfer.h"
+#include "volume_facts.h"
 #include "volume_review.h"
 #include "volumes_internal.h"
 
@@ -42,6 +43,8 @@ static void report(struct agent *agent, const struct replica *replica,
 {
     report->exists = is_of_pvc(replica, report->claim_key, report->claim_uid);
     report->is_damaged = replica->is_damaged;
+    report->data_digest = replica->digest;
+    report->metadata_digest = replica->metadata_digest;
     report->epoch = replica->epoch;
     report->instant_wall_ms = replica->instant_wall_ms;
     const struct volume_event event = {.kind = VOLUME_REPLICA_REPORTED, .replica = report};
@@ -58,6 +61,7 @@ static void finish(void *context)
 {
     static const char *const outcomes[] = {
         [REPLICA_PROMOTE] = "promoted the replica to the volume",
+        [REPLICA_DEMOTE] = "the former volume has become the replica",
         [REPLICA_DROP] = "moved the replica to the trash, because it is no longer needed",
         [REPLICA_RECLAIM] = "moved the replica to the trash, because the PVC was deleted",
         [REPLICA_ORPHAN] = "kept the replica as an orphaned volume"};
@@ -98,6 +102,44 @@ static void promote(struct replica_job *job, const char *uid)
         uv_mutex_unlock(job->review_lock);
 }
 
+/* Fails if the answer may soon be another. */
+static bool may_demote(struct replica_job *job, struct volume_inquiry *ret_inquiry)
+{
+    if (job->review_lock != NULL && volume_facts_assess(job->agent, job->volume, ret_inquiry) &&
+        ret_inquiry->verdict.is_displaced && !ret_inquiry->facts.in_use)
+        return strcmp(ret_inquiry->manifest.pvc, job->claim_key) == 0 &&
+               volume_may_demote(&ret_inquiry->manifest, &ret_inquiry->facts);
+    (void)error_set(&job->error, ERROR_UNAVAILABLE, "the former volume is not released yet");
+    return false;
+}
+
+/* The comparison can take minutes, so it runs without the lock. */
+static void demote(struct replica_job *job, const char *uid)
+{
+    const char *data_dir = job->agent->options->data_dir;
+    const atomic_bool *closing = jobs_closing(job->agent->jobs);
+    struct replica replica = {.epoch = job->task.epoch,
+                              .instant_wall_ms = job->task.instant_wall_ms,
+                              .digest = job->task.data_digest,
+                              .metadata_digest = job->task.metadata_digest};
+    struct volume_inquiry before, after;
+    buf_auto_t path = BUF_INIT;
+    memcpy(replica.volume, job->volume, sizeof(replica.volume));
+    memcpy(replica.pvc, job->claim_key, sizeof(job->claim_key));
+    (void)snprintf(replica.uid, sizeof(replica.uid), "%s", uid);
+    job->was_absent = true;
+    if (!volume_find(data_dir, job->volume, &path) || !may_demote(job, &before) ||
+        replica_equals_volume(data_dir, &replica, closing, &job->error) <= 0)
+        return;
+    uv_mutex_lock(job->review_lock);
+    if (may_demote(job, &after) && after.facts.inode == before.facts.inode &&
+        after.facts.binding.history.epoch == before.facts.binding.history.epoch)
+        (void)replica_demote(data_dir, &replica, after.facts.binding.history.created_wall_ms,
+                             closing, &job->error);
+    uv_mutex_unlock(job->review_lock);
+    job->was_absent = volume_find(data_dir, job->volume, &path);
+}
+
 static void run(void *context)
 {
     struct replica_job *job = context;
@@ -120,6 +162,8 @@ static void run(void *context)
         (void)replica_verify(data_dir, job->volume, uid, closing, &job->replica, &job->error);
     else if (verb == REPLICA_PROMOTE)
         promote(job, uid);
+    else if (verb == REPLICA_DEMOTE)
+        demote(job, uid);
     else if (verb == REPLICA_ORPHAN)
         (void)replica_orphan(data_dir, job->volume, closing, &job->error);
     else

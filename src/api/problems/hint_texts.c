@@ -205,7 +205,7 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_FAILOVER_WITHHELD] = "Bring the volume's node back, or accept the loss with `shoal "
                                "volume failover {name} -n {namespace}`.",
     [HINT_FAILED_OVER] =
-        "If the old node returns, it keeps its copy as an orphaned volume. Find it with `shoal "
+        "If the old node returns, it keeps lost writes in an orphaned volume. Find it with `shoal "
         "volume list -n {namespace}`. This note ends after an hour.",
     [HINT_NEWER_VOLUME] = "Compare the volumes with `shoal volume list -n {namespace}`, and adopt "
                           "the newer one as the message says.",

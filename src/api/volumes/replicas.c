@@ -246,6 +246,19 @@ static void respond_result(struct api_request *request, json_t *json, const stru
         respond_error(request, error->code, error->message);
 }
 
+/* Adds "lastBackupTime" to each PVC of the plan, because a backup may be newer than the replica. */
+static json_t *with_backups(const struct api_request *request, const char *claim_key, json_t *plan)
+{
+    struct model_key key;
+    struct core_object pvc;
+    JSON_ARRAY_FOREACH (claim, field_at(plan, "claims"))
+        if (model_key_parse(claim_key, &key) &&
+            lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
+                          key.namespace_name, field_text(claim, "name"), &pvc))
+            offsite_add_time(request->api, &pvc, claim);
+    return plan;
+}
+
 void volumes_failover_plan(struct api_request *request)
 {
     const char *name = request_query(request, "node");
@@ -256,7 +269,9 @@ void volumes_failover_plan(struct api_request *request)
         respond_failure(request, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
                         name);
     else if (find_claim(request, key))
-        respond_result(request, core_failover_plan(request->api->host.core, key, node, &error),
+        respond_result(request,
+                       with_backups(request, key,
+                                    core_failover_plan(request->api->host.core, key, node, &error)),
                        &error);
 }
 

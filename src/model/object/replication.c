@@ -114,6 +114,26 @@ struct model_failover model_failover_decode(const json_t *json)
                                    .undoes_replacement = field_true(json, "undoesReplacement")};
 }
 
+static json_t *encode_promoted(const struct model_promoted *promoted)
+{
+    char ids[3][ID_TEXT_BYTES];
+    return json_pack("{s:s, s:s, s:s, s:I, s:I}", "from", format_id(promoted->source, ids[0]),
+                     "digest", format_id(promoted->digest, ids[1]), "metadataDigest",
+                     format_id(promoted->metadata_digest, ids[2]), "epoch",
+                     (json_int_t)promoted->epoch, "instantMs",
+                     (json_int_t)promoted->instant_wall_ms);
+}
+
+static struct model_promoted decode_promoted(const json_t *json)
+{
+    return (struct model_promoted){
+        .source = parse_id(json_object_get(json, "from")),
+        .digest = parse_id(json_object_get(json, "digest")),
+        .metadata_digest = parse_id(json_object_get(json, "metadataDigest")),
+        .epoch = (uint32_t)field_number(json, "epoch", 0),
+        .instant_wall_ms = (wall_ms_t)field_number(json, "instantMs", 0)};
+}
+
 json_t *model_replica_encode(const struct model_replica *replica)
 {
     char node[ID_TEXT_BYTES];
@@ -130,6 +150,8 @@ json_t *model_replica_encode(const struct model_replica *replica)
     put_nonzero(json, "sourceRevision", replica->source.revision);
     if (replica->failover.epoch != 0)
         (void)json_object_set_new(json, "failover", model_failover_encode(&replica->failover));
+    if (replica->failover.promoted.source != 0)
+        (void)json_object_set_new(json, "promoted", encode_promoted(&replica->failover.promoted));
     if (replica->is_full)
         (void)json_object_set_new(json, "full", json_true());
     return json;
@@ -170,6 +192,7 @@ bool model_replica_read(struct bytes canonical, struct model_replica *ret_replic
                    .revision = (uint32_t)field_number(spec, "sourceRevision", 0)},
         .failover = model_failover_decode(json_object_get(spec, "failover")),
     };
+    ret_replica->failover.promoted = decode_promoted(json_object_get(spec, "promoted"));
     (void)snprintf(ret_replica->withheld, sizeof(ret_replica->withheld), "%s",
                    field_text(spec, "withheld"));
     (void)snprintf(ret_replica->node_name, sizeof(ret_replica->node_name), "%s",
@@ -184,11 +207,6 @@ bool model_replication_lists(const struct model_replication *replication, uint64
         if (replication->nodes[i] == node)
             return true;
     return false;
-}
-
-bool model_replica_is_newer(const struct model_replica *a, const struct model_replica *b)
-{
-    return a->epoch != b->epoch ? a->epoch > b->epoch : a->instant_wall_ms > b->instant_wall_ms;
 }
 
 bool model_replica_source_is_current(struct model_replica_source source, uint32_t epoch,

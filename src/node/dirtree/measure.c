@@ -15,6 +15,10 @@ static bool add(void *context, int dir_fd, const char *name, const struct stat *
     if (__builtin_add_overflow(size->apparent_bytes, length_bytes, &size->apparent_bytes))
         size->apparent_bytes = UINT64_MAX;
     size->files_count++;
+    const uint64_t changed_wall_ms =
+        (uint64_t)status->st_ctim.tv_sec * 1000 + (uint64_t)status->st_ctim.tv_nsec / 1000000;
+    if (changed_wall_ms > size->changed_wall_ms)
+        size->changed_wall_ms = changed_wall_ms;
     return true;
 }
 

@@ -1,5 +1,6 @@
 #include "volume/replica.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -130,6 +131,62 @@ int replica_promote(const char *data_dir, const char *name, const char *uid, uin
     int result =
         replica_lock(&replica, false, error) < 0 ? -1 : promote(&replica, uid, epoch, error);
     replica_unlock(&replica);
+    return result;
+}
+
+/* ---- Demotion */
+
+int replica_equals_volume(const char *data_dir, const struct replica *replica,
+                          const atomic_bool *cancelled, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    uint64_t digest = 0;
+    volume_data_path(data_dir, replica->volume, &path);
+    fd_auto_t fd = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return error_set_errno(error, errno, "cannot open volume %s", replica->volume);
+    if (dirtree_metadata_digest(fd, cancelled, &digest, error) < 0)
+        return -1;
+    if (digest != replica->metadata_digest)
+        return 0;
+    return dirtree_digest(fd, cancelled, &digest, error) < 0 ? -1 : digest == replica->digest;
+}
+
+/* The record means nothing without data, so the rename is what takes effect. */
+static int take_volume(struct locked_replica *replica, struct replica_record record,
+                       struct error *error)
+{
+    char text[VOLUME_ABOUT_BYTES_MAX];
+    fd_auto_t volumes_fd = volume_open_directory(replica->replicas_fd, "..", false);
+    fd_auto_t fd = volume_open_directory(volumes_fd, replica->name, false);
+    if (replica_commit(replica, record, error) < 0)
+        return -1;
+    if (volume_write_file(replica->fd, ABOUT, replica_record_about(&record, true, text)) < 0 ||
+        fsync(replica->replicas_fd) < 0 || fsync(volumes_fd) < 0 ||
+        renameat(fd, DATA, replica->fd, DATA) < 0 || fsync(replica->fd) < 0 || fsync(fd) < 0)
+        return error_set_errno(error, errno, "cannot turn volume %s into a replica", replica->name);
+    (void)dirtree_remove(volumes_fd, replica->name);
+    return 0;
+}
+
+int replica_demote(const char *data_dir, const struct replica *replica, wall_ms_t created_wall_ms,
+                   const atomic_bool *cancelled, struct error *error)
+{
+    struct locked_replica locked = {
+        .data_dir = data_dir, .name = replica->volume, .cancelled = cancelled};
+    struct replica_record record = {.state = REPLICA_GOOD,
+                                    .epoch_min = replica->epoch,
+                                    .last = {.created_wall_ms = created_wall_ms,
+                                             .epoch = replica->epoch,
+                                             .instant_wall_ms = replica->instant_wall_ms,
+                                             .digest = replica->digest,
+                                             .metadata_digest = replica->metadata_digest}};
+    memcpy(record.last.pvc, replica->pvc, sizeof(record.last.pvc));
+    memcpy(record.last.uid, replica->uid, sizeof(record.last.uid));
+    int result = replica_lock(&locked, true, error);
+    if (result == 0 && locked.data_fd < 0)
+        result = take_volume(&locked, record, error);
+    replica_unlock(&locked);
     return result;
 }
 

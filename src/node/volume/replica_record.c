@@ -101,6 +101,7 @@ struct replica replica_record_describe(const struct replica_record *record, cons
     struct replica replica = {.epoch = record->last.epoch,
                               .instant_wall_ms = record->last.instant_wall_ms,
                               .digest = record->last.digest,
+                              .metadata_digest = record->last.metadata_digest,
                               .is_damaged = record->state == REPLICA_DAMAGED};
     (void)snprintf(replica.volume, sizeof(replica.volume), "%s", name);
     memcpy(replica.pvc, record->last.pvc, sizeof(replica.pvc));

@@ -7,7 +7,6 @@
 #include "os/file.h"
 #include "volume_internal.h"
 
-#define SNAPSHOTS      "snapshots"
 #define LIST           "list"
 #define LIST_BYTES_MAX ((size_t)1 << 20)
 

@@ -146,6 +146,19 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
     return verdict;
 }
 
+/* An adoption clears the manifest's nodes before it changes the binding. */
+bool volume_may_demote(const struct volume_manifest *manifest, const struct volume_facts *facts)
+{
+    return facts->binding.names_volume && facts->binding.node != facts->self && manifest->stale &&
+           volume_manifest_has_node(manifest, facts->self) &&
+           !is_ahead_of_binding(manifest, facts) && !facts->in_use && !facts->has_snapshots;
+}
+
+bool volume_has_lost_pvc(const struct volume_manifest *manifest, const struct volume_facts *facts)
+{
+    return !facts->pvc.exists && !facts->pvc.deleted && facts->pv.version == 0 && !manifest->stale;
+}
+
 const char *volume_state_name(enum volume_state state)
 {
     static const char *const names[] = {

@@ -376,3 +376,16 @@ struct dirtree_size volume_measure(const char *data_dir, const char *name, uint6
         size.bytes = (uint64_t)image.st_blocks * 512; /* It is not mounted, as in the trash. */
     return size;
 }
+
+uint64_t volume_disk_bytes(const char *data_dir, const char *name, uint64_t files_bytes,
+                           uint32_t time_ms_max)
+{
+    struct dirtree_size size = {.bytes = files_bytes};
+    struct stat image;
+    fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
+    fd_auto_t fd = volume_open_directory(volumes_fd, name, false);
+    if (volume_fs_stat_image(volumes_fd, volume_fs_of(fd, DATA), &image) == 0)
+        size.bytes = (uint64_t)image.st_blocks * 512;
+    dirtree_measure(fd, SNAPSHOTS, time_ms_max, &size);
+    return size.bytes;
+}

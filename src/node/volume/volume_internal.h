@@ -13,6 +13,7 @@
 #define INCOMING    ".incoming"
 #define CAPTURES    ".captures"
 #define REPLICAS    ".replicas"
+#define SNAPSHOTS   "snapshots"
 #define ABOUT       "about"
 #define ORIGIN      "origin"
 #define DATA        "data"

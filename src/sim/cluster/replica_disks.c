@@ -179,6 +179,8 @@ static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struc
         copies->replica_until_ms = copies->instant_wall_ms - SIM_EPOCH_WALL_MS;
         if (stale_ms != 0 && stale_ms < copies->replica_until_ms)
             copies->replica_until_ms = stale_ms;
+        const uint64_t written_ms = replica_disks_copies(sim, source, volume)->written_ms;
+        copies->replica_written_ms = written_ms <= copies->replica_until_ms ? written_ms : 0;
     }
 }
 
@@ -256,8 +258,29 @@ static void promote(struct sim *sim, struct sim_node *node, size_t volume, struc
     copies->has_replica = false;
     copies->has_volume = true;
     copies->volume_epoch = copies->task.epoch;
+    copies->written_ms = copies->replica_written_ms;
     copies->receipt_revision = 0;
     copies->stale_since_ms = 0;
+}
+
+/* Like the agent, this checks the binding and the pods again. */
+static void demote(struct sim *sim, struct sim_node *node, size_t volume, struct error *error)
+{
+    struct sim_copies *copies = replica_disks_copies(sim, node, volume);
+    struct model_binding binding;
+    if (!copies->has_volume || copies->written_ms == 0 ||
+        copies->written_ms != copies->task.data_digest)
+        return;
+    if (!replica_disks_binding(node, volume, &binding) || binding.node == node->node_id ||
+        replica_disks_is_in_use(node, volume)) {
+        (void)error_set(error, ERROR_UNAVAILABLE, "the former volume is not released yet");
+        return;
+    }
+    copies->has_volume = copies->is_refreshed = false;
+    copies->has_replica = true;
+    copies->replica_epoch = copies->task.epoch;
+    copies->instant_wall_ms = copies->task.instant_wall_ms;
+    copies->replica_until_ms = copies->replica_written_ms = copies->written_ms;
 }
 
 static void remove_replica(struct sim *sim, struct sim_node *node, size_t volume)
@@ -285,6 +308,7 @@ static void report(struct sim *sim, struct sim_node *node, size_t volume, uint64
                                     .exists = copies->has_replica,
                                     .epoch = copies->replica_epoch,
                                     .instant_wall_ms = copies->instant_wall_ms,
+                                    .data_digest = copies->replica_written_ms,
                                     .digest = digest,
                                     .error = error};
     memcpy(report.claim_uid, sim->replicas->uids[volume], sizeof(report.claim_uid));
@@ -300,7 +324,8 @@ static void finish_task(struct sim *sim, struct sim_node *node, size_t volume)
         [REPLICA_REFRESH] = "refreshes",   [REPLICA_PRECOPY] = "precopies",
         [REPLICA_LAST_COPY] = "completes", [REPLICA_VERIFY] = "verifies",
         [REPLICA_PROMOTE] = "promotes",    [REPLICA_DROP] = "drops",
-        [REPLICA_RECLAIM] = "reclaims",    [REPLICA_ORPHAN] = "orphans"};
+        [REPLICA_RECLAIM] = "reclaims",    [REPLICA_ORPHAN] = "orphans",
+        [REPLICA_DEMOTE] = "recovers"};
     enum replica_verb verb = replica_disks_copies(sim, node, volume)->task.verb;
     struct error error = ERROR_INIT;
     uint64_t digest = 0;
@@ -312,6 +337,8 @@ static void finish_task(struct sim *sim, struct sim_node *node, size_t volume)
         digest = move_copies_finish(sim, node, volume, &error);
     else if (verb == REPLICA_PROMOTE)
         promote(sim, node, volume, &error);
+    else if (verb == REPLICA_DEMOTE)
+        demote(sim, node, volume, &error);
     else if (verb != REPLICA_VERIFY)
         remove_replica(sim, node, volume);
     sim_trace(sim, "m%u %s its replica of %s: %s", node->index, verbs[verb],

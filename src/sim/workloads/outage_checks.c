@@ -109,17 +109,24 @@ static struct sim_node *shut_writer_down(struct sim *sim)
     return writer;
 }
 
-static bool check_shutdown(struct sim *sim)
+/* The other agents may restart, as in a rolling reboot. A complete replica gets no outage delay. */
+static bool check_shutdown(struct sim *sim, bool others_restart)
 {
     const struct sim_node *former = shut_writer_down(sim);
     const uint64_t written_ms = sim->replicas->written_ms[OUTAGE_VOLUME];
-    if (!replicas_await(sim, uses_volume, REPLICAS_FAILOVER_MS_MAX,
+    for (uint32_t i = 0; i < sim->options.nodes && others_restart; i++)
+        if (&sim->nodes[i] != former)
+            fault_crash(sim, &sim->nodes[i], 500);
+    if (!replicas_await(sim, uses_volume,
+                        others_restart ? REPLICAS_OUTAGE_DELAY_MS : REPLICAS_FAILOVER_MS_MAX,
                         "invariant 187: no replica takes over after a shutdown"))
         return false;
     const struct sim_node *successor = replica_disks_writer(sim, OUTAGE_VOLUME);
     if (replica_disks_copies(sim, successor, OUTAGE_VOLUME)->replica_until_ms < written_ms)
         sim_break(sim, "invariant 187: m%u lacks writes from before a shutdown", successor->index);
-    return bring_back(sim, former);
+    if (bring_back(sim, former) && replica_disks_copies(sim, former, OUTAGE_VOLUME)->has_volume)
+        sim_break(sim, "invariant 187: m%u keeps an orphan that has no lost write", former->index);
+    return !sim->result->broken;
 }
 
 static bool check_shutdown_without_refresh(struct sim *sim)
@@ -195,7 +202,8 @@ bool outage_check(struct sim *sim)
 {
     if (sim->options.seed % 3 != 2) /* These checks make a run half as long again. */
         return true;
-    return replicas_await_protection(sim) && check_stopped_agent(sim) && check_shutdown(sim) &&
-           check_shutdown_without_refresh(sim) && check_one_way_loss(sim) &&
-           check_power_failure(sim, NULL) && check_power_failure(sim, find_newest_replica(sim));
+    return replicas_await_protection(sim) && check_stopped_agent(sim) &&
+           check_shutdown(sim, sim->options.seed % 2 == 0) && check_shutdown_without_refresh(sim) &&
+           check_one_way_loss(sim) && check_power_failure(sim, NULL) &&
+           check_power_failure(sim, find_newest_replica(sim));
 }

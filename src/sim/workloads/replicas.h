@@ -26,9 +26,10 @@ struct sim_copies {
     bool has_volume, has_replica;
     uint32_t volume_epoch, replica_epoch;
     wall_ms_t instant_wall_ms;
-    uint64_t written_ms;       /* When a pod made the last write that the volume has. */
-    uint64_t stale_since_ms;   /* When a pod first wrote to another copy since then, or 0. */
-    uint64_t replica_until_ms; /* The replica has every write up to this time. */
+    uint64_t written_ms;         /* When a pod made the last write that the volume has. */
+    uint64_t stale_since_ms;     /* When a pod first wrote to another copy since then, or 0. */
+    uint64_t replica_written_ms; /* Stands for the digest of the replica; 0 matches no volume. */
+    uint64_t replica_until_ms;   /* The replica has every write up to this time. */
     uint32_t
         receipt_revision; /* The volume was sent at this revision, and is unchanged since; or 0. */
     struct replica_task task;      /* Its number is 0 if none is running. */

@@ -15,6 +15,7 @@
 #include "model/object/finalizers.h"
 #include "model/object/replication.h"
 #include "model/object/storage_class.h"
+#include "model/object/volume_copy.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
 
@@ -349,6 +350,7 @@ struct replica_search {
     const struct control_view *view;
     /* The newest replica, the one that is withheld, and the newest orphaned volume. */
     struct model_replica newest, withheld, orphan;
+    struct model_copy_choice replicas, volumes;
 };
 
 static bool note_replica(void *context, const struct store_object *object)
@@ -358,11 +360,15 @@ static bool note_replica(void *context, const struct store_object *object)
     if (!model_replica_read(object->body, &replica) ||
         member_of(search->view, replica.node) == NULL)
         return true;
-    if (replica.instant_wall_ms != 0 && model_replica_is_newer(&replica, &search->newest))
+    const struct model_copy copy = {.epoch = replica.epoch,
+                                    .position = replica.instant_wall_ms,
+                                    .is_usable = replica.instant_wall_ms != 0};
+    const struct model_copy orphan = {.position = replica.orphan_revision};
+    if (model_copy_choose(&search->replicas, copy) == MODEL_COPY_CHOSEN)
         search->newest = replica;
     if (replica.withheld[0] != '\0')
         search->withheld = replica;
-    if (replica.orphan_revision > search->orphan.orphan_revision)
+    if (model_copy_choose(&search->volumes, orphan) == MODEL_COPY_NEWER)
         search->orphan = replica;
     return true;
 }
@@ -388,7 +394,11 @@ bool control_volume_has_newer_orphan(const struct control_view *view, const char
         return false;
     search_replicas(view, pvc, &search);
     if (search.orphan.node == 0 || !volumes_binding(view, pvc, &binding) ||
-        search.orphan.orphan_revision <= binding.revision || !model_key_parse(claim_key, &key))
+        !model_key_parse(claim_key, &key))
+        return false;
+    (void)model_copy_choose(&search.volumes,
+                            (struct model_copy){.position = binding.revision, .is_usable = true});
+    if (!search.volumes.passes_over)
         return false;
     if (advice != NULL)
         buf_printf(advice,

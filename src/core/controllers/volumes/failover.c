@@ -4,6 +4,7 @@
  * and the flag `promoting`. The register thus decides between nodes that disagree on whose turn it
  * is. The replica then becomes the volume, and a second write clears the flag. */
 #include "base/assert.h"
+#include "model/object/volume_copy.h"
 #include "replication.h"
 
 /* A failover begins once the volume's node has been down for this long, and checks the replicas
@@ -17,49 +18,68 @@
 
 /* ---- Choosing the node */
 
+/* Describes the node's replicas of the group as one copy. Returns false if it lacks any. */
 static bool evaluate(const struct control_view *view, const struct volume_group *group,
-                     uint64_t node, struct failover_choice *ret_choice)
+                     uint64_t node, struct model_copy *ret_copy)
 {
-    *ret_choice = (struct failover_choice){.node = node, .instant_wall_ms = UINT64_MAX};
+    *ret_copy = (struct model_copy){.is_complete = true, .position = UINT64_MAX};
     for (size_t i = 0; i < group->count; i++) {
         const struct group_volume *volume = &group->volumes[i];
         struct model_replica replica;
-        if (volume->binding.node == node) {
-            ret_choice->current_count += GROUP_VOLUMES_MAX; /* The rest of the group must follow. */
+        struct model_replication plan;
+        if (volume->binding.node == node) { /* The rest of the group must follow. */
+            ret_copy->epoch += (uint64_t)GROUP_VOLUMES_MAX << 32;
             continue;
         }
         if (!group_replica(view->store, volume, node, &replica) || replica.instant_wall_ms == 0)
             return false;
-        ret_choice->current_count += replica.epoch == volume->binding.epoch;
-        if (replica.instant_wall_ms < ret_choice->instant_wall_ms)
-            ret_choice->instant_wall_ms = replica.instant_wall_ms;
+        group_read_plan(view->store, volume->key, volume->binding.claim_uid, &plan);
+        ret_copy->epoch += replica.epoch;
+        ret_copy->is_complete = ret_copy->is_complete && plan.node == volume->binding.node &&
+                                plan.idle_id != 0 && plan.idle_id == replica.idle_id;
+        if (replica.instant_wall_ms < ret_copy->position)
+            ret_copy->position = replica.instant_wall_ms;
     }
-    return ret_choice->instant_wall_ms != UINT64_MAX;
+    return ret_copy->position != UINT64_MAX;
 }
 
-static bool is_better(const struct failover_choice *a, const struct failover_choice *b)
+/* Considers the nodes that are up, and then the listed ones, which may be down. */
+static void choose_replicas(const struct control *control, const struct control_view *view,
+                            const struct volume_group *group, uint64_t wanted, bool must_fit,
+                            struct failover_choice *ret_choice)
 {
-    if (a->fits != b->fits)
-        return a->fits;
-    if (a->current_count != b->current_count)
-        return a->current_count > b->current_count;
-    return a->instant_wall_ms > b->instant_wall_ms;
+    struct model_copy_choice copies = {.passes_over = false};
+    struct model_replication plan;
+    uint64_t newer_node = 0;
+    group_read_plan(view->store, group->volumes[0].key, group->volumes[0].binding.claim_uid, &plan);
+    *ret_choice = (struct failover_choice){.node = 0};
+    for (size_t i = 0; i < view->members_count + plan.nodes_count; i++) {
+        const bool is_up = i < view->members_count;
+        struct failover_choice choice = {.node = is_up ? view->members[i].node
+                                                       : plan.nodes[i - view->members_count]};
+        struct model_copy copy;
+        if (!evaluate(view, group, choice.node, &copy))
+            continue;
+        choice.fits =
+            is_up && group_fit(control, view, group, &view->members[i], choice.reason) != FIT_NEVER;
+        copy.is_usable =
+            is_up && (choice.fits || !must_fit) && (wanted == 0 || choice.node == wanted);
+        const enum model_copy_rank rank = model_copy_choose(&copies, copy);
+        if (rank == MODEL_COPY_CHOSEN)
+            *ret_choice = choice;
+        else if (rank == MODEL_COPY_NEWER)
+            newer_node = choice.node;
+    }
+    ret_choice->newer_node = copies.passes_over ? newer_node : 0;
 }
 
 void failover_choose(const struct control *control, const struct control_view *view,
                      const struct volume_group *group, uint64_t node,
                      struct failover_choice *ret_choice)
 {
-    *ret_choice = (struct failover_choice){.node = 0};
-    for (size_t i = 0; i < view->members_count; i++) {
-        const struct control_member *member = &view->members[i];
-        struct failover_choice choice;
-        if ((node != 0 && member->node != node) || !evaluate(view, group, member->node, &choice))
-            continue;
-        choice.fits = group_fit(control, view, group, member, choice.reason) != FIT_NEVER;
-        if (ret_choice->node == 0 || is_better(&choice, ret_choice))
-            *ret_choice = choice;
-    }
+    choose_replicas(control, view, group, node, true, ret_choice);
+    if (ret_choice->node == 0)
+        choose_replicas(control, view, group, node, false, ret_choice);
 }
 
 /* ---- Deciding to take over */

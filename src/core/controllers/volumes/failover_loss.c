@@ -103,7 +103,7 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
                        "and " MODEL_VOLUME_FAILOVER_MAX_AGE " is %s",
                        name, duration_format((uint64_t)age_ms + 999, age),
                        duration_format(group->failover_age_ms_max, limit));
-    else if (outage_boot_ms != 0 &&
+    else if (may_lose && outage_boot_ms != 0 &&
              ctx->view->now.boot_ms < outage_boot_ms + group->outage_delay_ms)
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
                        "other nodes were down too, so the node of PVC %.63s gets %s to return "
@@ -182,6 +182,11 @@ struct model_failover failover_measure(const struct reconcile_context *ctx,
     const struct local_replica *replica = &volume->replica;
     const struct instant now = ctx->view->now;
     struct model_failover failover = {.epoch = epoch, .wall_ms = now.wall_ms};
+    failover.promoted = (struct model_promoted){.source = replica->source.node,
+                                                .digest = replica->data_digest,
+                                                .metadata_digest = replica->metadata_digest,
+                                                .epoch = replica->epoch,
+                                                .instant_wall_ms = replica->instant_wall_ms};
     if (has_every_write(volume))
         return failover;
     failover.undoes_replacement = replica->exists && has_replaced_data(volume);

@@ -55,7 +55,7 @@ static json_t *describe(const struct control_view *view, const struct volume_gro
                         const struct failover_choice *choice)
 {
     char id[17];
-    buf_auto_t name = BUF_INIT;
+    buf_auto_t name = BUF_INIT, newer = BUF_INIT;
     json_t *claims = json_array();
     for (size_t i = 0; i < group->count; i++) {
         const struct group_volume *volume = &group->volumes[i];
@@ -74,11 +74,14 @@ static json_t *describe(const struct control_view *view, const struct volume_gro
     }
     (void)snprintf(id, sizeof(id), "%016" PRIx64, choice->node);
     why_name_node(view, choice->node, &name);
+    if (choice->newer_node != 0)
+        why_name_node(view, choice->newer_node, &newer);
     const char *warning = group->obstacle[0] != '\0' ? group->obstacle
                           : !choice->fits            ? choice->reason
                                                      : NULL;
-    return json_pack("{s:s, s:s, s:I, s:o, s:s*}", "node", id, "nodeName", buf_text(&name), "nowMs",
-                     (json_int_t)view->now.wall_ms, "claims", claims, "unfit", warning);
+    return json_pack("{s:s, s:s, s:I, s:o, s:s*, s:s*}", "node", id, "nodeName", buf_text(&name),
+                     "nowMs", (json_int_t)view->now.wall_ms, "claims", claims, "unfit", warning,
+                     "newer", choice->newer_node != 0 ? buf_text(&newer) : NULL);
 }
 
 json_t *control_failover_plan(struct control *control, const struct control_view *view,

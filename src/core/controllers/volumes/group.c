@@ -21,6 +21,16 @@ void group_read_policy(const struct store *store, const struct store_object *pvc
         pvc->body, class != NULL ? class->body : (struct bytes){.data = NULL}, ret_policy);
 }
 
+void group_read_plan(const struct store *store, const char *pvc_key, const uint8_t uid[static 16],
+                     struct model_replication *ret_plan)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object =
+        model_replication_key(pvc_key, uid, key) ? store_object(store, key) : NULL;
+    if (object == NULL || !model_replication_read(object->body, ret_plan))
+        *ret_plan = (struct model_replication){.node = 0};
+}
+
 bool group_replica(const struct store *store, const struct group_volume *volume, uint64_t node,
                    struct model_replica *ret_replica)
 {

@@ -49,6 +49,9 @@ bool group_is_repelled(const struct volume_group *group, const struct control_me
 /* Reads what `node` has published about its replica of a volume. Returns false if nothing. */
 bool group_replica(const struct store *store, const struct group_volume *volume, uint64_t node,
                    struct model_replica *ret_replica);
+/* Reads the VolumeReplication of a PVC. The result is zeroed if it has none. */
+void group_read_plan(const struct store *store, const char *pvc_key, const uint8_t uid[static 16],
+                     struct model_replication *ret_plan);
 void group_read_policy(const struct store *store, const struct store_object *pvc,
                        struct model_volume_policy *ret_policy);
 

@@ -25,9 +25,8 @@ static bool may_be_leased_here(const struct control *control, const struct store
     if (object == NULL || !model_binding_read(object->body, &binding) ||
         binding.node != control->config.node)
         return false;
-    object = model_replication_key(claim->key, uid, key) ? store_object(store, key) : NULL;
-    return binding.leased ||
-           (object != NULL && model_replication_read(object->body, &plan) && plan.fails_over);
+    group_read_plan(store, claim->key, uid, &plan);
+    return binding.leased || plan.fails_over;
 }
 
 bool control_volumes_are_released(const struct control *control, const struct store *store,

@@ -1,11 +1,13 @@
 /* Decides when this node's replica of a volume is refreshed or removed, and publishes its state.
  * The driver does the work, as tasks (effect/replica_task.h). */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/utf8.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_search.h"
 #include "model/object/key_namespace.h"
 #include "replication.h"
 #include "store/deleted_version.h"
@@ -23,6 +25,8 @@
 /* A replica of which nothing is known is given up after this time. For as long, a node that was
  * full is avoided. */
 #define FORGET_MS 600000
+/* After this many failures, a former volume stays orphaned and a new replica is made. */
+#define DEMOTIONS_MAX 5
 
 /* ---- Tasks */
 
@@ -155,6 +159,11 @@ static void end_task(struct local_replica *replica, const struct error *error)
     }
     if (error == NULL && replica->task.verb == REPLICA_PROMOTE)
         replica->promoted_epoch = replica->task.epoch;
+    if (replica->task.verb == REPLICA_DEMOTE &&
+        (error == NULL || replica->failures_count >= DEMOTIONS_MAX)) {
+        replica->demoted_epoch = replica->task.revision;
+        replica->unlisted_boot_ms = 0;
+    }
     if (error == NULL && replica->task.verb == REPLICA_DROP && replica->is_full)
         return;
     (void)snprintf(replica->error, sizeof(replica->error), "%.*s", (int)sizeof(replica->error) - 1,
@@ -174,6 +183,8 @@ void replica_take_report(struct control *control, const struct replica_report *r
         (void)snprintf(binding->volume, sizeof(binding->volume), "%s", report->volume);
     replica->exists = report->exists;
     replica->is_damaged = report->exists && report->is_damaged;
+    replica->data_digest = report->data_digest;
+    replica->metadata_digest = report->metadata_digest;
     replica->epoch = report->exists ? report->epoch : 0;
     replica->instant_wall_ms = report->exists ? report->instant_wall_ms : 0;
     if (report->number != 0)
@@ -194,6 +205,64 @@ void replica_take_orphans(struct control *control, const struct replica_orphan *
     for (size_t i = 0; i < count; i++)
         tracked_ensure(control, orphans[i].claim_key, orphans[i].claim_uid)
             ->replica.orphan_revision = orphans[i].revision;
+}
+
+/* ---- The former volume of this node (docs/adr/0267) */
+
+struct failover_search {
+    char mark[32];
+    struct model_failover last;
+};
+
+static bool note_failover(void *context, const struct store_object *object)
+{
+    struct failover_search *search = context;
+    struct model_replica replica;
+    if (model_json_contains(object->body, search->mark, 1) &&
+        model_replica_read(object->body, &replica) && replica.failover.epoch > search->last.epoch)
+        search->last = replica.failover;
+    return true;
+}
+
+struct model_failover replica_find_failover(const struct store *store, const char *claim_key,
+                                            const uint8_t claim_uid[static 16], uint64_t node)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct failover_search search = {.last.epoch = 0};
+    (void)snprintf(search.mark, sizeof(search.mark), "\"from\":\"%016" PRIx64, node);
+    if (model_replica_key(claim_key, claim_uid, 0, prefix))
+        store_each_object(store, prefix, note_failover, &search);
+    return search.last;
+}
+
+/* Returns true while the former volume may yet become the replica, so no other must be made. */
+static bool demote_former_volume(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    struct local_replica *replica = &volume->replica;
+    const uint64_t self = ctx->control->config.node;
+    if (replica->exists || replica->task.number != 0 || volume->claim_state != CLAIM_BOUND ||
+        binding->node == self || binding->epoch <= replica->demoted_epoch)
+        return false;
+    const struct model_failover failover =
+        replica_find_failover(ctx->view->store, volume->claim.key, binding->claim_uid, self);
+    if (failover.epoch <= replica->demoted_epoch || failover.epoch > binding->epoch)
+        return !ctx->view->is_synced;
+    if (binding->promoting || is_backing_off(ctx, volume))
+        return true;
+    replica->task = (struct replica_task){.verb = REPLICA_DEMOTE,
+                                          .number = ++ctx->control->replication->tasks_count,
+                                          .claim_key = volume->claim.key,
+                                          .volume = binding->volume,
+                                          .epoch = failover.promoted.epoch,
+                                          .revision = failover.epoch,
+                                          .data_digest = failover.promoted.digest,
+                                          .metadata_digest = failover.promoted.metadata_digest,
+                                          .instant_wall_ms = failover.promoted.instant_wall_ms};
+    memcpy(replica->task.claim_uid, binding->claim_uid, 16);
+    replica->started_boot_ms = ctx->view->now.boot_ms;
+    effects_replica_task(ctx->output->effects, &replica->task);
+    return true;
 }
 
 /* ---- Refreshing */
@@ -459,7 +528,7 @@ void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volum
     (void)note_policy(ctx->view->store, volume, key);
     boot_ms_t queued_boot_ms = replica->queued_boot_ms != 0 ? replica->queued_boot_ms : now_boot_ms;
     replica->queued_boot_ms = 0; /* It keeps its place only if it is still waiting. */
-    if (may_refresh && is_listed)
+    if (may_refresh && !demote_former_volume(ctx, volume) && is_listed)
         refresh(ctx, volume, queued_boot_ms);
     else if (may_refresh && replica->exists && ctx->view->may_heal)
         retire(ctx, volume);

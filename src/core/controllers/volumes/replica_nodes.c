@@ -34,6 +34,7 @@ struct survey {
     const struct volume_group *group;
     const struct model_replication *previous;
     uint64_t seed;
+    uint64_t former; /* A node whose former volume is expected to become a replica, or 0. */
     struct candidate *candidates;
     size_t count;
 };
@@ -67,6 +68,7 @@ static void add_candidate(struct survey *survey, uint64_t node)
     struct candidate candidate = {.node = node,
                                   .rank = hash64_pair(survey->seed, node),
                                   .is_listed = model_replication_lists(survey->previous, node),
+                                  .has_data = node == survey->former,
                                   .is_complete = true};
     if (node == survey->ctx->control->config.node)
         return;
@@ -94,6 +96,8 @@ static int compare_candidates(const void *left, const void *right)
         return a->tier < b->tier ? -1 : 1;
     if (a->is_complete != b->is_complete)
         return a->is_complete ? -1 : 1;
+    if (a->has_data != b->has_data)
+        return a->has_data ? -1 : 1;
     if (a->is_listed != b->is_listed)
         return a->is_listed ? -1 : 1;
     if (a->rank != b->rank)
@@ -234,12 +238,29 @@ static void publish(const struct reconcile_context *ctx, const struct group_volu
         (void)output->write_object(output->context, &(struct control_write){.key = key});
 }
 
-static void plan_group(const struct reconcile_context *ctx, const struct volume_group *group,
-                       const struct model_replication *previous)
+/* After a failover that lost nothing, the former node is treated as if it had a replica. A reboot
+ * then needs no copy on a third node. */
+static uint64_t list_former_node(const struct tracked_volume *volume,
+                                 struct model_replication *previous)
 {
+    const struct model_failover *failover = &volume->replica.failover;
+    const uint64_t former = failover->promoted.source;
+    if (failover->epoch != volume->claim.binding.epoch || failover->lost_ms != 0)
+        return 0;
+    for (size_t i = 0; i < previous->nodes_count && previous->node == former; i++)
+        if (previous->nodes[i] == volume->claim.binding.node)
+            previous->nodes[i] = former;
+    return model_replication_lists(previous, former) ? former : 0;
+}
+
+static void plan_group(const struct reconcile_context *ctx, const struct volume_group *group,
+                       const struct tracked_volume *volume)
+{
+    struct model_replication previous = volume->plan;
     struct survey survey = {.ctx = ctx,
                             .group = group,
-                            .previous = previous,
+                            .previous = &previous,
+                            .former = list_former_node(volume, &previous),
                             .seed = hash64(group->volumes[0].binding.claim_uid, 16, 84)};
     struct model_replication plan = {.node = ctx->control->config.node,
                                      .replicas = group->replicas,
@@ -296,6 +317,6 @@ void replica_nodes_reconcile(const struct reconcile_context *ctx, struct tracked
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
     volume->survey_boot_ms = view->now.boot_ms + SURVEY_MS;
     if (group != NULL && !follows(ctx->control, group, volume))
-        plan_group(ctx, group, &volume->plan);
+        plan_group(ctx, group, volume);
     group_free(group);
 }

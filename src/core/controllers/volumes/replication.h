@@ -49,6 +49,8 @@ struct local_replica {
     bool is_verified; /* It has passed REPLICA_VERIFY, and has not changed since. */
     uint32_t epoch;
     wall_ms_t instant_wall_ms;
+    uint64_t data_digest, metadata_digest;
+    uint32_t demoted_epoch;  /* The last failover for which REPLICA_DEMOTE has ended. */
     uint32_t promoted_epoch; /* The epoch for which it became the volume; 0 if it did not. */
     /* It has every write from before `captured_boot_ms`, which may be before this node booted. That
      * time is known only if this agent has refreshed the replica, and holds only if `source` still
@@ -220,6 +222,9 @@ bool replica_is_complete(const struct control_view *view, const struct group_vol
 void replica_take_report(struct control *control, const struct replica_report *report);
 void replica_take_orphans(struct control *control, const struct replica_orphan *orphans,
                           size_t count);
+/* Returns the last failover that promoted a replica of the volume on `node`, or a zeroed one. */
+struct model_failover replica_find_failover(const struct store *store, const char *claim_key,
+                                            const uint8_t claim_uid[static 16], uint64_t node);
 /* Reads what this node published about its replica before its agent restarted. */
 void replica_recall(const struct reconcile_context *ctx, struct tracked_volume *volume);
 /* Returns true if the binding shows that the volume has stayed on the replica's source. */
@@ -255,10 +260,9 @@ void failover_take_request(struct control *control, const struct control_view *v
 bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume);
 
 struct failover_choice {
-    uint64_t node;             /* 0 if no node that is up has all replicas. */
-    size_t current_count;      /* How many of its copies are from the current epoch. */
-    wall_ms_t instant_wall_ms; /* The instant of its oldest replica. */
-    bool fits;                 /* The pods may run there; otherwise `reason` says why not. */
+    uint64_t node;       /* 0 if no node that is up has all replicas. */
+    uint64_t newer_node; /* A node with newer replicas that is passed over, or 0. */
+    bool fits;           /* The pods may run there; otherwise `reason` says why not. */
     char reason[PLACE_REASON_BYTES];
 };
 /* Chooses the node with the newest replicas, preferably one where the pods may run. Considers only

@@ -14,24 +14,15 @@
 
 /* ---- Which volumes concern this node */
 
-static void read_plan(const struct store *store, const char *pvc_key, const uint8_t uid[static 16],
-                      struct model_replication *ret_plan)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *object =
-        model_replication_key(pvc_key, uid, key) ? store_object(store, key) : NULL;
-    if (object == NULL || !model_replication_read(object->body, ret_plan))
-        *ret_plan = (struct model_replication){.node = 0};
-}
-
 static bool concerns(const struct store *store, const struct store_object *pvc, uint64_t self)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], id[17];
     struct model_replication plan;
     struct model_volume_policy policy;
     struct model_binding binding;
-    read_plan(store, pvc->key, pvc->uid, &plan);
+    group_read_plan(store, pvc->key, pvc->uid, &plan);
     if (model_replication_lists(&plan, self) ||
+        replica_find_failover(store, pvc->key, pvc->uid, self).epoch != 0 ||
         (model_replica_key(pvc->key, pvc->uid, self, key) && store_object(store, key) != NULL))
         return true;
     const struct store_object *object =
@@ -164,7 +155,7 @@ static void load(const struct reconcile_context *ctx, struct tracked_volume *vol
         volume->replica.outage_boot_ms = ctx->view->now.boot_ms;
     if (volume->tracked_boot_ms == 0)
         volume->tracked_boot_ms = ctx->view->now.boot_ms;
-    read_plan(store, volume->claim.key, binding->claim_uid, &volume->plan);
+    group_read_plan(store, volume->claim.key, binding->claim_uid, &volume->plan);
     if (pvc == NULL || memcmp(pvc->uid, binding->claim_uid, sizeof(pvc->uid)) != 0 ||
         !volumes_binding(ctx->view, pvc, &published) ||
         memcmp(pvc->uid, published.claim_uid, sizeof(pvc->uid)) != 0) {

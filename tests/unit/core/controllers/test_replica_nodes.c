@@ -160,6 +160,58 @@ START_TEST(a_surplus_replica_from_before_an_adoption_is_kept)
 }
 END_TEST
 
+static void put_replica(const struct tracked_volume *volume, struct model_replica replica)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    ck_assert(
+        model_replica_key(volume->claim.key, volume->claim.binding.claim_uid, replica.node, key));
+    (void)put(key, model_replica_encode(&replica));
+}
+
+/* Node 3 is down. The replica of node 1 looks oldest, but is complete in the second run. */
+START_TEST(a_failover_prefers_a_complete_replica_and_names_a_newer_one)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    const struct model_replication plan = {
+        .node = 4, .interval_ms = 1, .idle_id = 7, .nodes = {3}, .nodes_count = 1};
+    struct failover_choice choice;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    volume->claim.binding.node = 4;
+    ck_assert(model_replication_key(volume->claim.key, volume->claim.binding.claim_uid, key));
+    (void)put(key, model_replication_encode(&plan));
+    for (uint64_t node = 1; node <= 3; node++)
+        put_replica(volume, (struct model_replica){.node = node,
+                                                   .instant_wall_ms = node,
+                                                   .idle_id = node == 1 && _i == 1 ? 7 : 5});
+    const struct volume_group group = {.volumes = {volume->claim}, .count = 1};
+    failover_choose(ctx.control, &view, &group, 0, &choice);
+    ck_assert_uint_eq(choice.node, _i == 0 ? 2 : 1);
+    ck_assert_uint_eq(choice.newer_node, _i == 0 ? 3 : 0);
+    failover_choose(ctx.control, &view, &group, 2, &choice);
+    ck_assert_uint_eq(choice.node, 2);
+    ck_assert_uint_eq(choice.newer_node, _i == 0 ? 3 : 1);
+}
+END_TEST
+
+START_TEST(a_former_node_that_lost_nothing_gets_a_minute_to_become_the_replica)
+{
+    enum control_presence presence = CONTROL_NODE_UNREACHABLE;
+    struct tracked_volume *volume = add_volume("data", 1);
+    view.find_node = find_absent_node;
+    view.context = &presence;
+    volume->plan = (struct model_replication){.node = 3, .nodes = {1}, .nodes_count = 1};
+    volume->replica.failover =
+        (struct model_failover){.lost_ms = (uint64_t)_i, .promoted.source = 3};
+    for (int i = 0; i < 2; i++) {
+        ck_assert_uint_eq(count_chosen(volume), 1);
+        ck_assert_uint_eq(published.nodes[0], _i == 0 ? 3 : 2);
+    }
+    view.now.boot_ms += 60000;
+    (void)count_chosen(volume);
+    ck_assert_uint_eq(published.nodes[0], 2);
+}
+END_TEST
+
 static bool renews(struct tracked_volume *volume)
 {
     uint32_t before_count = requests_count;
@@ -395,7 +447,7 @@ static const struct outage_example {
     const char *reason; /* NULL if the replica is promoted. */
 } outage_examples[] = {
     {990000, 59999, false, "gets 60s to return"},
-    {990000, 59999, true, "gets 60s to return"},
+    {990000, 59999, true, NULL},
     {990000, 60000, false, NULL},
     {984000, 60000, false, "up to 16s old"},
     {984000, 60000, true, NULL},
@@ -697,6 +749,9 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_tainted_node_keeps_its_replica_but_gets_no_new_one, 0, 2);
     tcase_add_loop_test(tcase, a_node_that_is_down_stays_listed_until_it_is_removed, 0, 2);
+    tcase_add_loop_test(tcase, a_failover_prefers_a_complete_replica_and_names_a_newer_one, 0, 2);
+    tcase_add_loop_test(tcase, a_former_node_that_lost_nothing_gets_a_minute_to_become_the_replica,
+                        0, 2);
     tcase_add_loop_test(tcase, a_surplus_replica_from_before_an_adoption_is_kept, 0, 2);
     tcase_add_loop_test(tcase, a_node_yields_the_rest_of_a_group_that_is_failing_over, 0, 2);
     tcase_add_test(tcase, a_binding_is_not_confirmed_before_the_node_has_caught_up);

@@ -525,12 +525,45 @@ START_TEST(removal_needs_a_proof)
 }
 END_TEST
 
+static struct replica promoted;
+
+static int demote(void)
+{
+    return replica_demote("a", &promoted, 0, NULL, &error);
+}
+
+START_TEST(only_an_unchanged_volume_equals_its_replica)
+{
+    promoted = verified();
+    ck_assert_int_eq(replica_equals_volume("a", &promoted, NULL, &error), 1);
+    shell("touch -r " VOLUME "/one time && echo 2 >" VOLUME "/one && touch -r time " VOLUME "/one");
+    ck_assert_int_eq(replica_equals_volume("a", &promoted, NULL, &error), 0);
+}
+END_TEST
+
+START_TEST(an_interrupted_demotion_leaves_a_volume_or_a_replica)
+{
+    struct replica replica;
+    promoted = verified();
+    for (int step = 0; !replica_read("a", "v", &replica); step++) {
+        ck_assert_uint_eq(digest_of(VOLUME), promoted.digest);
+        ck_assert(interrupt(demote, step));
+    }
+    ck_assert_int_eq(access(VOLUME, F_OK), -1);
+    OK(replica_verify("a", "v", "u", NULL, &replica, &error));
+    OK(replica_promote("a", "v", "u", 9, NULL, &error));
+    ck_assert_uint_eq(digest_of(VOLUME), promoted.digest);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/volume/replica");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, only_an_unchanged_volume_equals_its_replica);
+    tcase_add_test(tcase, an_interrupted_demotion_leaves_a_volume_or_a_replica);
     tcase_add_test(tcase, an_interrupted_delta_leaves_the_old_or_the_new_data);
     tcase_add_test(tcase, an_interrupted_promotion_keeps_both_copies);
     tcase_add_test(tcase, a_truncated_delta_changes_nothing);

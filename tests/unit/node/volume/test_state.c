@@ -199,6 +199,28 @@ START_TEST(data_is_deleted_or_taken_over_only_with_evidence)
 }
 END_TEST
 
+START_TEST(only_a_former_volume_with_nothing_else_is_demoted)
+{
+    const struct volume_manifest former = {
+        .stale = _i != 1, .nodes = {_i != 2}, .history.revision = _i == 3};
+    const struct volume_facts known = {
+        .self = 1,
+        .in_use = _i == 4,
+        .has_snapshots = _i == 5,
+        .binding = {.names_volume = _i != 6, .node = _i == 7 ? 1 : 2}};
+    ck_assert(volume_may_demote(&former, &known) == (_i == 0));
+}
+END_TEST
+
+START_TEST(a_pvc_is_lost_only_if_nobody_deleted_it)
+{
+    const struct volume_facts known = {.pvc = {.exists = _i == 1, .deleted = _i == 2},
+                                       .pv.version = _i == 3};
+    ck_assert(volume_has_lost_pvc(&(struct volume_manifest){.stale = _i == 4}, &known) ==
+              (_i == 0));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/volume/state");
@@ -211,6 +233,8 @@ int main(void)
     tcase_add_test(tcase, a_bound_copy_keeps_its_history_until_the_binding_has_caught_up);
     tcase_add_loop_test(tcase, an_earlier_edit_does_not_undo_retain, 0, 2);
     tcase_add_test(tcase, data_is_deleted_or_taken_over_only_with_evidence);
+    tcase_add_loop_test(tcase, only_a_former_volume_with_nothing_else_is_demoted, 0, 8);
+    tcase_add_loop_test(tcase, a_pvc_is_lost_only_if_nobody_deleted_it, 0, 5);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

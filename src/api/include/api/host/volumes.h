@@ -32,9 +32,9 @@ struct api_volume_assignment; /* See api/adopt.h. */
 struct api_host_volumes {
     /* Measures the disk usage of the PVC volumes on this node. Calls `done` exactly once, from the
      * event loop, and passes it ownership of this object: {"node", "volumes": [{"name", "claim",
-     * "size", "bytes", "incomplete", "state", "reason", "reclaimPolicy"}], "discarded": [...
-     * "since"], "replicated": {NAME: true}, "availableBytes", "filesystem": {"capacityBytes",
-     * "usedBytes"}}. */
+     * "size", "bytes", "diskBytes", "changedMs", "incomplete", "state", "reason",
+     * "reclaimPolicy"}], "discarded": [... "since"], "replicated": {NAME: {"claim", "changedMs"}},
+     * "availableBytes", "filesystem": {"capacityBytes", "usedBytes"}}. */
     void (*measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
     /* Opens the data of a PVC that is moving to node `to`. The data is a directory tree stream, and
      * is read in the same way as a log. Fails with ERROR_UNAVAILABLE if a pod uses the volume or

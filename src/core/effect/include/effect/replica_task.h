@@ -21,6 +21,9 @@ enum replica_verb {
     REPLICA_CANCEL,
     REPLICA_VERIFY,  /* Check that the replica can be promoted. */
     REPLICA_PROMOTE, /* Turn it into the volume. Succeeds if that was already done for `epoch`. */
+    /* Turn this node's former volume into the replica of `epoch`, if it has the task's digests.
+     * Otherwise succeed without a change. */
+    REPLICA_DEMOTE,
     REPLICA_DROP,    /* Delete it, because the volume has enough other copies. */
     REPLICA_RECLAIM, /* Delete it, because its PVC was deleted under the reclaim policy Delete. */
     REPLICA_ORPHAN,  /* Keep it as an orphaned volume. */
@@ -35,6 +38,9 @@ struct replica_task {
     uint64_t ticket;          /* For a copy, that of its request (effect/volume_request.h). */
     /* For REPLICA_REFRESH: the oldest capture that will do, and the replication interval. */
     uint64_t age_ms_max, interval_ms;
+    /* For REPLICA_DEMOTE: the replica of `epoch` that was promoted at `revision`. */
+    uint64_t data_digest, metadata_digest;
+    wall_ms_t instant_wall_ms;
 };
 
 /* What is on this node's disk, at startup or after a task. */
@@ -45,8 +51,9 @@ struct replica_report {
     bool exists, is_damaged;
     uint32_t epoch;
     wall_ms_t instant_wall_ms;
-    uint64_t digest, copied_bytes; /* Of the data that a copy has received. */
-    const struct error *error;     /* NULL unless the task failed. */
+    uint64_t data_digest, metadata_digest; /* Of the replica. */
+    uint64_t digest, copied_bytes;         /* Of the data that a copy has received. */
+    const struct error *error;             /* NULL unless the task failed. */
 };
 
 /* An orphaned volume on this node that has later data than its PVC's binding knows of, because the

@@ -38,6 +38,15 @@ struct model_replica_source {
 /* For this long, a failover is reported as a problem. */
 #define MODEL_FAILOVER_RECENT_MS (60 * 60 * 1000)
 
+/* The replica that a failover has promoted. If the volume on `source` still has these digests
+ * (dirtree/stream.h), it has nothing that was lost (docs/adr/0267). */
+struct model_promoted {
+    uint64_t source; /* 0 if it is not known. */
+    uint64_t digest, metadata_digest;
+    uint32_t epoch;
+    wall_ms_t instant_wall_ms;
+};
+
 /* What a failover has lost (docs/adr/0187). */
 struct model_failover {
     uint32_t epoch; /* The epoch that it began; 0 if there was no failover. */
@@ -46,7 +55,8 @@ struct model_failover {
     uint64_t lost_ms;
     /* No earlier write is lost, unless `lost_ms` is unknown. 0 if there is no such time. */
     wall_ms_t since_wall_ms;
-    bool undoes_replacement; /* The replica was from before a restore or an adoption. */
+    bool undoes_replacement;        /* The replica was from before a restore or an adoption. */
+    struct model_promoted promoted; /* Only a VolumeReplica has this. */
 };
 
 struct model_replica {
@@ -83,8 +93,6 @@ bool model_replication_read(struct bytes canonical, struct model_replication *re
 bool model_replica_read(struct bytes canonical, struct model_replica *ret_replica);
 
 bool model_replication_lists(const struct model_replication *replication, uint64_t node);
-/* Returns true if `a` has later data than `b`. */
-bool model_replica_is_newer(const struct model_replica *a, const struct model_replica *b);
 /* Returns true if the binding shows that the volume has stayed on the node from which a replica got
  * its data of `epoch`. Otherwise that node may have been serving outdated data. */
 bool model_replica_source_is_current(struct model_replica_source source, uint32_t epoch,

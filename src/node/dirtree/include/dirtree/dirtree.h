@@ -24,7 +24,8 @@ struct dirtree_size {
     uint64_t bytes; /* Allocated blocks. Excludes holes, and counts hard-linked files once. */
     /* Total length of regular files, including holes. Stops at UINT64_MAX. */
     uint64_t apparent_bytes;
-    uint64_t files_count; /* Number of inodes. */
+    uint64_t files_count;     /* Number of inodes. */
+    uint64_t changed_wall_ms; /* The latest ctime. */
     /* The size is incomplete: time ran out, or the tree was too deep or was moved. */
     bool is_incomplete;
 };

@@ -13,11 +13,11 @@
 
 struct replica {
     char volume[VOLUME_NAME_BYTES_MAX];
-    char pvc[VOLUME_PVC_BYTES_MAX]; /* The PVC's key. */
-    char uid[40];                   /* The PVC's UID. */
-    uint32_t epoch;                 /* The binding's epoch when the data was captured. */
-    wall_ms_t instant_wall_ms;      /* The data has every write from before this time. */
-    uint64_t digest;                /* See dirtree/stream.h. */
+    char pvc[VOLUME_PVC_BYTES_MAX];   /* The PVC's key. */
+    char uid[40];                     /* The PVC's UID. */
+    uint32_t epoch;                   /* The binding's epoch when the data was captured. */
+    wall_ms_t instant_wall_ms;        /* The data has every write from before this time. */
+    uint64_t digest, metadata_digest; /* See dirtree/stream.h. */
     /* The data no longer matches `digest`. It cannot be promoted until a transfer repairs it. */
     bool is_damaged;
 };
@@ -44,6 +44,15 @@ int replica_verify(const char *data_dir, const char *name, const char *uid,
  * the same epoch succeeds and changes nothing, also after a crash. */
 int replica_promote(const char *data_dir, const char *name, const char *uid, uint32_t epoch,
                     const atomic_bool *cancelled, struct error *error);
+
+/* Returns 1 if the volume `replica->volume` has the digests of `replica`, and 0 if it differs.
+ * Reads all of its files, unless their metadata differs. */
+int replica_equals_volume(const char *data_dir, const struct replica *replica,
+                          const atomic_bool *cancelled, struct error *error);
+/* Durably turns such a volume into that replica. `volume_may_demote` must hold. Changes nothing if
+ * there is a replica already. `created_wall_ms` is the creation time of the PVC. */
+int replica_demote(const char *data_dir, const struct replica *replica, wall_ms_t created_wall_ms,
+                   const atomic_bool *cancelled, struct error *error);
 
 /* What this node knows about a replica's PVC. A zeroed struct never permits removal. */
 struct replica_facts {

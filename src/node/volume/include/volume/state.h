@@ -67,6 +67,11 @@ struct volume_verdict {
  * it has changed. */
 struct volume_verdict volume_assess(struct volume_manifest *manifest,
                                     const struct volume_facts *facts);
+/* Returns true if this was the PVC's volume until another node took over, and only its files are
+ * worth keeping. Both this and the next function take a manifest that has been assessed. */
+bool volume_may_demote(const struct volume_manifest *manifest, const struct volume_facts *facts);
+/* Returns true if this is the last data of a PVC that is gone although nobody has deleted it. */
+bool volume_has_lost_pvc(const struct volume_manifest *manifest, const struct volume_facts *facts);
 /* Returns a name such as "Bound" or "Orphaned". */
 const char *volume_state_name(enum volume_state state);
 

@@ -104,5 +104,9 @@ int volume_each_discarded(const char *data_dir, volume_trash_visit visit, void *
  * live volume. Stops after about `time_ms_max`. */
 struct dirtree_size volume_measure(const char *data_dir, const char *name, uint64_t since_seconds,
                                    uint32_t time_ms_max);
+/* Returns what a volume whose files take `files_bytes` occupies on the host's disk, with its
+ * dedicated file system and its snapshots. */
+uint64_t volume_disk_bytes(const char *data_dir, const char *name, uint64_t files_bytes,
+                           uint32_t time_ms_max);
 
 #endif
