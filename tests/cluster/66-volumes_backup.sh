@@ -61,6 +61,50 @@ case_a_deleted_application_is_restored_with_its_volume() {
     then_clean
 }
 
+_lose_the_only_state_file() {
+    machine_power_off m1
+    _machine_wait_gone m1
+    rm -f -- "$(data_of m1)"/{state.mdb,peers}
+    machine_power_on m1
+    cluster_start 1
+}
+
+_pod_mentions() { [[ $(machine_exec m1 shoal describe pods) == *"$1"* ]]; }
+
+case_neither_a_backup_nor_an_empty_volume_replaces_newer_data() {
+    local shared=$MACHINES_DIR/shared volume
+    local -a storage=(--storage "$shared/newer" --password-file "$shared/password")
+    discard_cluster
+    machines_make 1
+    cluster_start 1
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    mkdir -p "$shared/newer"
+    echo secret >"$shared/password"
+    apply_diary
+    expect_soon 60 "the first pod" diary_says 1
+    machine_exec m1 shoal backup configure "${storage[@]:1}" --schedule @yearly --force
+    machine_exec m1 shoal backup run
+    machine_exec m1 shoal delete pod --all
+    expect_soon 60 "the second pod" diary_says 2
+
+    volume=$(diary_volume)
+    _lose_the_only_state_file
+    expect_fail 1 machine_exec m1 shoal restore --backup latest -A "${storage[@]}"
+    expect_match "the advice" "shoal volume adopt $volume diary .*--snapshot" "$output"
+    machine_exec m1 shoal volume adopt "$volume" diary
+    expect_soon 60 "the pod has the newer data" diary_says 3
+
+    volume=$(diary_volume)
+    expect_soon 10 "the node has reviewed its volumes" _no_manifest_is_stale m1
+    _lose_the_only_state_file
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    apply_diary
+    expect_soon 60 "the pod of a new PVC waits" _pod_mentions "shoal volume adopt $volume diary"
+    machine_exec m1 shoal volume adopt "$volume" diary
+    expect_soon 60 "the pod has its data" diary_says 4
+    discard_cluster
+}
+
 _pods_response() { # TOKEN
     machine_exec m1 curl -sk -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $1" https://127.0.0.1:6443/api/v1/pods
 }

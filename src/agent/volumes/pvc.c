@@ -21,6 +21,7 @@
 #include "volume/manifest.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
+#include "volume_facts.h"
 #include "volume_reservation.h"
 #include "volume_review.h"
 #include "volumes_internal.h"
@@ -192,15 +193,39 @@ json_t *pvc_first_manifest(const struct core_object *claim)
 struct creation {
     struct agent *agent;
     char name[MODEL_NAME_CHARS_MAX + 1];
+    char claim_key[MODEL_KEY_TEXT_BYTES_MAX];
     char *metadata;
     size_t metadata_bytes;
     uint64_t dedicated_bytes;
     struct error error;
 };
 
+/* An empty volume must not take the place of data that nobody has deleted (docs/adr/0267). */
+static bool check_predecessor(void *context, const char *name, struct bytes about)
+{
+    struct creation *creation = context;
+    struct volume_inquiry inquiry;
+    struct model_key key;
+    volume_manifest_decode(about, &inquiry.manifest);
+    if (strcmp(inquiry.manifest.pvc, creation->claim_key) != 0 ||
+        !volume_facts_assess(creation->agent, name, &inquiry) ||
+        !volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts) ||
+        !model_key_parse(creation->claim_key, &key))
+        return true;
+    (void)error_set(&creation->error, ERROR_CONFLICT,
+                    "this node has the data of an earlier PVC of this name; run `shoal volume "
+                    "adopt %s %s -n %s`, or delete that volume to start empty",
+                    name, key.name, key.namespace_name);
+    return false;
+}
+
 static void create(void *context)
 {
     struct creation *creation = context;
+    (void)volume_each(creation->agent->options->data_dir, check_predecessor, creation,
+                      &creation->error);
+    if (creation->error.code != ERROR_NONE || atomic_load(jobs_closing(creation->agent->jobs)))
+        return;
     (void)volume_create(
         creation->agent->options->data_dir, creation->name,
         (struct bytes){(const uint8_t *)creation->metadata, creation->metadata_bytes},
@@ -239,6 +264,7 @@ static int start_creation(struct agent *agent, const char *claim_key,
         *creation = (struct creation){.agent = agent,
                                       .dedicated_bytes = pvc_dedicated_bytes(agent, claim_key)};
         (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
+        (void)snprintf(creation->claim_key, sizeof(creation->claim_key), "%s", claim_key);
         creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);
         agent->volumes->creating = jobs_start(agent->jobs, create, on_created, creation);
         if (!agent->volumes->creating) {

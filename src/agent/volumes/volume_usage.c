@@ -3,6 +3,8 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
 #include "os/space.h"
 #include "pool/pool.h"
@@ -43,6 +45,18 @@ static json_t *add(const struct volume_usage *volume_usage, json_t *list, const 
     json_t *item = json_pack("{s:s, s:s, s:s, s:I, s:b}", "name", name, "claim", manifest.pvc,
                              "size", manifest.size, "bytes", (json_int_t)size.bytes, "incomplete",
                              (int)size.is_incomplete);
+    json_auto_t *stored = model_body_parse(about);
+    /* A restored backup that was never bound has no changes of its own. */
+    if (field_at(stored, "snapshot") == NULL)
+        (void)json_object_set_new(item, "changedMs",
+                                  json_integer(size.is_incomplete
+                                                   ? MODEL_COPY_UNKNOWN
+                                                   : (json_int_t)size.changed_wall_ms));
+    if (since_seconds == 0)
+        (void)json_object_set_new(
+            item, "diskBytes",
+            json_integer((json_int_t)volume_disk_bytes(volume_usage->agent->options->data_dir, name,
+                                                       size.bytes, left_ms / 4 + 1)));
     (void)json_array_append_new(list, item);
     return item;
 }
@@ -68,7 +82,10 @@ static void add_discarded(void *context, const char *name, uint64_t since_second
 
 static bool add_replica(void *context, const struct replica *replica)
 {
-    (void)json_object_set_new(context, replica->volume, json_true());
+    (void)json_object_set_new(
+        context, replica->volume,
+        json_pack("{s:s, s:I}", "claim", replica->pvc, "changedMs",
+                  (json_int_t)(replica->is_damaged ? 0 : replica->instant_wall_ms)));
     return true;
 }
 

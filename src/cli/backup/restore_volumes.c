@@ -326,6 +326,29 @@ static int restore_one(struct volume_restore *restore, const struct backup_objec
     return 0;
 }
 
+/* Fails unless the backup is the newest copy, or the user has asked for it in particular. */
+static int check_newest(const struct volume_restore *restore, const struct backup_object *pvc,
+                        const json_t *disks, struct error *error)
+{
+    struct error newer = ERROR_INIT;
+    json_auto_t *nodes = NULL;
+    if (restore->snapshot != NULL || cli_value(restore->offsite->arguments, "as") != NULL)
+        return 0;
+    if (resource_list(restore->offsite->client, &model_kind_node, NULL, &nodes, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (node, nodes)
+        if (strcmp(field_text(node, "status.shoal.state"), "alive") == 0 &&
+            field_find(disks, "node", field_text(node, "metadata.name")) == NULL)
+            (void)error_set(&newer, ERROR_UNAVAILABLE,
+                            "node %s has not listed its volumes, and may have newer data",
+                            field_text(node, "metadata.name"));
+    if (newer.code == ERROR_NONE && offsite_check_copies(pvc->snapshot, disks, &newer) == 0)
+        return 0;
+    return error_set(error, newer.code,
+                     "%.700s. To use the backup anyway, restore only pvc/%s, with --snapshot %.8s",
+                     newer.message, pvc->key.name, field_text(pvc->snapshot, "id"));
+}
+
 /* Returns false after reporting a failure. */
 static bool restore_and_report(struct volume_restore *restore, const struct backup_object *pvc,
                                json_t **disks)
@@ -334,9 +357,10 @@ static bool restore_and_report(struct volume_restore *restore, const struct back
     buf_auto_t outcome = BUF_INIT;
     buf_printf(&outcome, "has its data from %s%s", field_text(pvc->snapshot, "time"),
                is_dry_run(restore) ? " (dry run)" : "");
-    bool restored = is_dry_run(restore) ||
-                    ((*disks != NULL || client_get(restore->offsite->client, "/shoal/v1/volumes",
-                                                   disks, &error) == 0) &&
+    bool restored = (*disks != NULL || client_get(restore->offsite->client, "/shoal/v1/volumes",
+                                                  disks, &error) == 0) &&
+                    check_newest(restore, pvc, field_at(*disks, "items"), &error) == 0 &&
+                    (is_dry_run(restore) ||
                      restore_one(restore, pvc, field_at(*disks, "items"), &outcome, &error) == 0);
     if (restored) {
         print(restore, &pvc->key, buf_text(&outcome));

@@ -27,6 +27,7 @@ struct replacement {
     uint64_t timeout_ms;
     json_t *claim;     /* The PVC before the restore. */
     json_t *backup;    /* The off-site backup to use, or NULL. */
+    json_t *disks;     /* The response to GET /shoal/v1/volumes. */
     json_t *temporary; /* The temporary PVC, once it exists. */
     json_t *pods;      /* The pods that used the PVC just before the exchange. */
     const char *node;  /* Where the new data is. */
@@ -90,21 +91,38 @@ static int check_claim(struct replacement *replacement, struct error *error)
 static int check_node(struct replacement *replacement, struct error *error)
 {
     const char *from = option(replacement, "from"), *wanted = option(replacement, "node");
-    json_auto_t *source = NULL, *nodes = NULL;
+    json_auto_t *source = NULL;
     int result = from != NULL ? get_claim(replacement, without_kind(from), &source, error) : 0;
     const char *node =
         wanted != NULL ? wanted : node_of(from != NULL ? source : replacement->claim);
     const char *advice =
         option(replacement, "backup") != NULL ? "; choose a node with --node" : "; use --backup";
     if (result == 0)
-        result = client_get(replacement->client, "/shoal/v1/volumes", &nodes, error);
+        result = client_get(replacement->client, "/shoal/v1/volumes", &replacement->disks, error);
     if (result == 0 && node[0] == '\0')
         result = error_set(error, ERROR_INVALID, "pvc/%s has no data on any node%s",
                            from != NULL ? without_kind(from) : replacement->name, advice);
-    else if (result == 0 && field_find(field_at(nodes, "items"), "node", node) == NULL)
+    else if (result == 0 && field_find(field_at(replacement->disks, "items"), "node", node) == NULL)
         result = error_set(error, ERROR_UNAVAILABLE, "node %s is down or does not exist%s", node,
                            advice);
     return result;
+}
+
+/* A user who has lost the PVC's data may not know of another copy. The restore deletes none. */
+static int check_other_copies(const struct replacement *replacement, struct error *error)
+{
+    struct error newer = ERROR_INIT;
+    if (replacement->backup == NULL ||
+        volume_on_node(replacement->disks, node_of(replacement->claim),
+                       field_text(replacement->claim, "spec.volumeName")) != NULL ||
+        offsite_check_copies(replacement->backup, field_at(replacement->disks, "items"), &newer) ==
+            0)
+        return 0;
+    if (!cli_flag(replacement->offsite.arguments, "replace", false))
+        return error_set(error, newer.code, "%.900s. To use the backup anyway, add --replace",
+                         newer.message);
+    output_warning(replacement->offsite.cli, newer.message);
+    return 0;
 }
 
 /* ---- The temporary PVC */
@@ -324,7 +342,8 @@ static int replace_data(struct replacement *replacement, struct error *error)
     replacement->client = replacement->offsite.client;
     if (check_claim(replacement, error) < 0 || check_node(replacement, error) < 0 ||
         (id != NULL && offsite_find_volume(&replacement->offsite, replacement->name, id,
-                                           &replacement->backup, error) < 0))
+                                           &replacement->backup, error) < 0) ||
+        check_other_copies(replacement, error) < 0)
         return -1;
     client_catch_signals(replacement->client);
     if (exchange(replacement, error) < 0)
@@ -382,6 +401,7 @@ static int run_volume_restore(struct cli *cli, const struct cli_arguments *argum
     offsite_close(&replacement.offsite);
     json_decref(replacement.claim);
     json_decref(replacement.backup);
+    json_decref(replacement.disks);
     json_decref(replacement.temporary);
     json_decref(replacement.pods);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;

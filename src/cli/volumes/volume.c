@@ -120,14 +120,17 @@ static json_t *collect(const json_t *nodes, const char *field, const char *names
                 continue;
             (void)json_array_append_new(
                 list,
-                json_pack("{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}", "namespace",
-                          known ? key.namespace_name : "", "claim", known ? key.name : "", "node",
-                          field_text(node, "node"), "volume", field_text(volume, "name"),
-                          "usedBytes", json_object_get(volume, "bytes"), "incomplete",
-                          json_object_get(volume, "incomplete"), "deletedAt",
-                          json_object_get(volume, "since"), "size", json_object_get(volume, "size"),
-                          "state", json_object_get(volume, "state"), "reason",
-                          json_object_get(volume, "reason")));
+                json_pack(
+                    "{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}", "namespace",
+                    known ? key.namespace_name : "", "claim", known ? key.name : "", "node",
+                    field_text(node, "node"), "volume", field_text(volume, "name"), "usedBytes",
+                    json_object_get(volume,
+                                    field_at(volume, "diskBytes") != NULL ? "diskBytes" : "bytes"),
+                    "fileBytes", json_object_get(volume, "bytes"), "incomplete",
+                    json_object_get(volume, "incomplete"), "deletedAt",
+                    json_object_get(volume, "since"), "size", json_object_get(volume, "size"),
+                    "state", json_object_get(volume, "state"), "reason",
+                    json_object_get(volume, "reason")));
         }
     }
     return list;

@@ -63,7 +63,7 @@ static json_t *describe_claim(const struct adoption *adoption)
     char used[32];
     const char *size = adoption->discard ? "1" : field_text(adoption->orphan, "size");
     (void)snprintf(used, sizeof(used), "%lldMi",
-                   (long long)(field_number(adoption->orphan, "usedBytes", 0) >> 20) + 1);
+                   (long long)(field_number(adoption->orphan, "fileBytes", 0) >> 20) + 1);
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:[s], s:s*, s:{s:{s:s}}}}", "apiVersion",
                      "v1", "kind", "PersistentVolumeClaim", "metadata", "name", adoption->claim,
                      "annotations", MODEL_ANNOTATION_ADOPTING, "true", "spec", "accessModes",

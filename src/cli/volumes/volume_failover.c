@@ -6,6 +6,7 @@
 #include "client/resource.h"
 #include "confirm.h"
 #include "model/encoding/json_field.h"
+#include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
 
 #define POLL_MS 500
@@ -26,6 +27,19 @@ static int read_plan(struct failover *failover, const char *node, struct error *
     buf_append_text(&path, buf_text(&failover->path));
     percent_append(&path, "&node=", node);
     return client_get(failover->client, buf_text(&path), &failover->plan, error);
+}
+
+static void mention_backup(FILE *out, const json_t *claim)
+{
+    struct model_copy_choice choice = {.passes_over = false};
+    struct model_copy backup = {.position = 0};
+    (void)timestamp_parse(field_text(claim, "lastBackupTime"), &backup.position);
+    (void)model_copy_choose(
+        &choice, (struct model_copy){.position = (uint64_t)field_number(claim, "instantMs", 0),
+                                     .is_usable = true});
+    if (model_copy_choose(&choice, backup) == MODEL_COPY_NEWER)
+        (void)fprintf(out, "  Its backup of %s is newer; see `shoal volume restore`.\n",
+                      field_text(claim, "lastBackupTime"));
 }
 
 /* Prints what will be lost. Fails if the old node could still be writing. */
@@ -51,9 +65,13 @@ static int explain(const struct failover *failover, struct error *error)
             (void)fputs(
                 "  So may earlier ones: the replica may be from a former node of the volume.\n",
                 out);
+        mention_backup(out, claim);
         if (!field_true(claim, "fenced"))
             unfenced = field_text(claim, "from");
     }
+    if (field_at(failover->plan, "newer") != NULL)
+        (void)fprintf(out, "Warning: %s has a newer replica, which will be overwritten\n",
+                      field_text(failover->plan, "newer"));
     if (field_at(failover->plan, "unfit") != NULL)
         (void)fprintf(out, "Warning: the pod cannot run on %s: %s\n",
                       field_text(failover->plan, "nodeName"), field_text(failover->plan, "unfit"));
@@ -118,10 +136,11 @@ static int run_failover(struct cli *cli, const struct cli_arguments *arguments)
                    explain(&failover, &error) == 0 && cli_confirm(cli, arguments, &error) == 0 &&
                    carry_out(&failover, &error) == 0;
     if (is_done)
-        (void)fprintf(cli->io.out,
-                      "persistentvolumeclaim/%s failed over to %s; its old node keeps its copy as "
-                      "an orphaned volume\n",
-                      claim, field_text(failover.plan, "nodeName"));
+        (void)fprintf(
+            cli->io.out,
+            "persistentvolumeclaim/%s failed over to %s; its old node keeps any lost writes in "
+            "an orphaned volume\n",
+            claim, field_text(failover.plan, "nodeName"));
     json_decref(failover.plan);
     buf_fini(&failover.path);
     return is_done ? CLI_OK : cli_fail(cli, &error);
@@ -133,8 +152,8 @@ const struct cli_command command_volume_failover = {
     .summary = "Promote a replica of a volume whose node is down",
     .description =
         "Shows how many writes may be lost, and asks for confirmation. PVCs that the same pod\n"
-        "mounts fail over together. If the old node returns, it keeps its copy as an orphaned\n"
-        "volume.\n"
+        "mounts fail over together. If the old node returns, it keeps any lost writes in an\n"
+        "orphaned volume.\n"
         "\n"
         "Unless the volume is set to fail over automatically, nothing stops its pod on a node\n"
         "that is merely unreachable. Power that node off, and confirm it with --node-is-off.",

@@ -1,6 +1,7 @@
 /* Describes the replicas in a PVC's status. */
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
+#include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
 #include "volume.h"
 
@@ -20,9 +21,13 @@ int64_t volume_replica_age_ms(const json_t *replica, wall_ms_t now_wall_ms)
 const char *volume_replica_node(const json_t *claim)
 {
     const json_t *replicas = volume_replicas(claim), *newest = NULL;
+    struct model_copy_choice choice = {.passes_over = false};
     JSON_ARRAY_FOREACH (replica, replicas) {
-        if (field_true(replica, "nodeIsUp") &&
-            field_number(replica, "instantMs", 0) > field_number(newest, "instantMs", 0))
+        struct model_copy copy = {.epoch = !field_true(replica, "replaced"),
+                                  .is_complete = field_true(replica, "complete"),
+                                  .position = (uint64_t)field_number(replica, "instantMs", 0)};
+        copy.is_usable = copy.position != 0 && field_true(replica, "nodeIsUp");
+        if (model_copy_choose(&choice, copy) == MODEL_COPY_CHOSEN)
             newest = replica;
     }
     return newest != NULL ? field_text(newest, "node") : NULL;

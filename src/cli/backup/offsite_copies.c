@@ -1,0 +1,61 @@
+/* Compares the backup of a volume with the copies on the nodes' disks (docs/adr/0267). */
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "model/encoding/json_field.h"
+#include "model/object/volume_copy.h"
+#include "model/units/timestamp.h"
+#include "offsite.h"
+
+/* Returns true if a user has deleted the volume's PVC, so that it is on its way to the trash. */
+static bool is_being_reclaimed(const json_t *volume)
+{
+    const char *state = field_text(volume, "state");
+    return strcmp(field_text(volume, "reclaimPolicy"), "Delete") == 0 &&
+           strcmp(state, "Orphaned") != 0 && strcmp(state, "Recovering") != 0;
+}
+
+/* Only the name of the PVC connects the two, so the user must choose such a copy. */
+static bool is_newest_copy(struct model_copy_choice *choice, const json_t *backup,
+                           const json_t *volume)
+{
+    const struct model_copy copy = {.position = (uint64_t)field_number(volume, "changedMs", 0)};
+    return json_equal(field_at(volume, "claim"), field_at(backup, "source")) &&
+           !is_being_reclaimed(volume) && model_copy_choose(choice, copy) == MODEL_COPY_NEWER;
+}
+
+int offsite_check_copies(const json_t *backup, const json_t *disks, struct error *error)
+{
+    struct model_copy_choice choice = {.passes_over = false};
+    struct model_copy own = {.is_usable = true};
+    struct model_key key;
+    const char *time = field_text(backup, "time"), *node = "", *name = NULL;
+    (void)timestamp_parse(time, &own.position);
+    (void)model_copy_choose(&choice, own);
+    JSON_ARRAY_FOREACH (disk, disks)
+        JSON_ARRAY_FOREACH (volume, field_at(disk, "volumes"))
+            if (is_newest_copy(&choice, backup, volume)) {
+                node = field_text(disk, "node");
+                name = field_text(volume, "name");
+            }
+    const char *replica_node = NULL;
+    JSON_ARRAY_FOREACH (disk, disks)
+        JSON_OBJECT_FOREACH (volume, replica, field_at(disk, "replicated"))
+            if (is_newest_copy(&choice, backup, replica))
+                replica_node = field_text(disk, "node");
+    if (!choice.passes_over || !model_key_parse(field_text(backup, "source"), &key))
+        return 0;
+    buf_auto_t advice = BUF_INIT;
+    if (name != NULL)
+        buf_printf(&advice,
+                   ". Use the volume on %s with `shoal volume adopt %s %s -n %s --node %s`", node,
+                   name, key.name, key.namespace_name, node);
+    if (replica_node != NULL)
+        buf_printf(&advice,
+                   ". The newest copy is a replica on %s, which `shoal volume list` shows as an "
+                   "orphaned volume within 10 minutes",
+                   replica_node);
+    return error_set(error, ERROR_CONFLICT,
+                     "a node has data that may be newer than the backup of %s%s", time,
+                     buf_text(&advice));
+}
