@@ -13,12 +13,13 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "os/file.h"
 
 #define COMMAND_BYTES_MAX 256
 
 /* Returns 0 or an error number. */
-static int spawn_program(char *const *words, enum program_output output, int output_fd,
-                         pid_t *ret_pid)
+static int spawn_program(char *const *words, enum program_output output, int input_fd,
+                         int output_fd, pid_t *ret_pid)
 {
     char path[sizeof("/usr/sbin/") + COMMAND_BYTES_MAX];
     posix_spawn_file_actions_t actions;
@@ -33,6 +34,8 @@ static int spawn_program(char *const *words, enum program_output output, int out
         (void)posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
     if (output == PROGRAM_SHOW_NOTHING)
         (void)posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
+    if (input_fd >= 0)
+        (void)posix_spawn_file_actions_adddup2(&actions, input_fd, STDIN_FILENO);
     if (output_fd >= 0)
         (void)posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
     (void)posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
@@ -57,7 +60,7 @@ static void limit_program(pid_t child, int timeout_ms)
     (void)close(exit.fd);
 }
 
-static int run_program(const char *command, enum program_output output, int output_fd,
+static int run_program(const char *command, enum program_output output, int input_fd, int output_fd,
                        int timeout_ms, struct error *error)
 {
     char text[COMMAND_BYTES_MAX];
@@ -70,7 +73,7 @@ static int run_program(const char *command, enum program_output output, int outp
     for (char *word = strtok_r(text, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest))
         words[count++] = word;
     ASSERT(count > 0);
-    int errnum = spawn_program(words, output, output_fd, &child);
+    int errnum = spawn_program(words, output, input_fd, output_fd, &child);
     if (errnum != 0)
         return error_set_errno(error, errnum, "cannot run %s", words[0]);
     if (timeout_ms >= 0)
@@ -82,7 +85,7 @@ static int run_program(const char *command, enum program_output output, int outp
 
 int program_run(const char *command, enum program_output output, struct error *error)
 {
-    return run_program(command, output, -1, -1, error);
+    return run_program(command, output, -1, -1, -1, error);
 }
 
 int program_read(const char *command, struct buf *ret_output, struct error *error)
@@ -93,14 +96,20 @@ int program_read(const char *command, struct buf *ret_output, struct error *erro
 int program_read_within(const char *command, int timeout_ms, struct buf *ret_output,
                         struct error *error)
 {
+    return program_query(command, NULL, timeout_ms, ret_output, error);
+}
+
+int program_query(const char *command, const char *input, int timeout_ms, struct buf *ret_output,
+                  struct error *error)
+{
     char block[4096];
-    const int fd = memfd_create("output", MFD_CLOEXEC);
-    if (fd < 0)
+    fd_auto_t input_fd = input != NULL ? memfd_create("input", MFD_CLOEXEC) : -1;
+    fd_auto_t fd = memfd_create("output", MFD_CLOEXEC);
+    if (fd < 0 || (input != NULL && fd_write_all_at(input_fd, input, strlen(input), 0) < 0))
         return error_set_errno(error, errno, "cannot run %s", command);
-    const int status = run_program(command, PROGRAM_SHOW_NOTHING, fd, timeout_ms, error);
+    const int status = run_program(command, PROGRAM_SHOW_NOTHING, input_fd, fd, timeout_ms, error);
     ssize_t count = 0;
     for (off_t at = 0; (count = pread(fd, block, sizeof(block), at)) > 0; at += count)
         buf_append(ret_output, block, (size_t)count);
-    (void)close(fd);
     return status;
 }

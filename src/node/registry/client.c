@@ -56,14 +56,40 @@ static int try_each(struct client *client,
 /* ---- Manifests */
 
 struct manifest_request {
-    const char *path;
+    const char *path, *cached;
     struct buf *text;
+    bool is_unchanged;
 };
+
+/* Asks with HEAD, which rate limits do not count. Fails only if a GET would be pointless too. */
+static int check_cached(struct endpoint *endpoint, struct manifest_request *request,
+                        struct error *error)
+{
+    struct http_url url;
+    struct http_exchange *exchange = NULL;
+    int status = 0;
+    const struct endpoint_request head = {
+        .method = "HEAD", .url = &url, .headers = MANIFEST_HEADERS, .ret_status = &status};
+    if (endpoint_url(endpoint, request->path, &url, error) == 0 &&
+        endpoint_send(endpoint, &head, &exchange, error) == 0) {
+        const char *digest = http_header(exchange, "Docker-Content-Digest", 0);
+        request->is_unchanged = digest != NULL && strcmp(digest, request->cached) == 0;
+        http_end(exchange);
+    } else if (status == 0 || status == 429) {
+        return -1;
+    }
+    *error = ERROR_INIT;
+    return 0;
+}
 
 static int get_manifest(struct endpoint *endpoint, void *context, struct error *error)
 {
-    const struct manifest_request *request = context;
+    struct manifest_request *request = context;
     struct http_exchange *exchange = NULL;
+    if (request->cached[0] != '\0' && check_cached(endpoint, request, error) < 0)
+        return -1;
+    if (request->is_unchanged)
+        return 0;
     if (endpoint_get(endpoint, request->path, MANIFEST_HEADERS, &exchange, error) < 0)
         return -1;
     buf_clear(request->text);
@@ -76,10 +102,12 @@ static int serve_manifest(struct client *client, const struct client_query *quer
                           struct worker_channel *channel, struct error *error)
 {
     buf_auto_t text = BUF_INIT;
-    struct manifest_request request = {.path = query->path, .text = &text};
+    struct manifest_request request = {.path = query->path, .cached = query->cached, .text = &text};
     const bool never = false;
-    return try_each(client, get_manifest, &never, &request, error) < 0
-               ? -1
+    if (try_each(client, get_manifest, &never, &request, error) < 0)
+        return -1;
+    return request.is_unchanged
+               ? 0
                : worker_send(channel, CLIENT_DATA, text.data, text.size_bytes, error);
 }
 

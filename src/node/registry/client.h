@@ -21,6 +21,8 @@ enum { CLIENT_MANIFEST = 1, CLIENT_BLOB, CLIENT_DATA };
 struct client_query {
     char path[IMAGE_TAG_BYTES_MAX + 32]; /* Below the repository. */
     uint64_t offset_bytes;               /* For a blob. */
+    /* If a manifest still has this digest, the query gets no data. May be "". */
+    char cached[IMAGE_DIGEST_BYTES_MAX];
 };
 
 #endif

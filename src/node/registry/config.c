@@ -233,6 +233,17 @@ void config_credentials(const struct config *config, const char *authority, cons
     credentials_add(ret_list, json_object_get(config->docker, "auths"), authority, repository);
 }
 
+const char *config_helper(const struct config *config, const char *authority, bool is_listed)
+{
+    const json_t *docker = config->docker;
+    const json_t *name = registry_find_host(json_object_get(docker, "credHelpers"), authority);
+    /* A tenant can name any host, and some helpers return the same token for every host. */
+    if (name == NULL && (is_listed || registry_is_hub(authority) ||
+                         registry_find_host(json_object_get(docker, "auths"), authority) != NULL))
+        name = json_object_get(docker, "credsStore");
+    return json_string_value(name);
+}
+
 static const char *file_or_null(const json_t *tls, const char *key)
 {
     return json_string_value(json_object_get(tls, key));

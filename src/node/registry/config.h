@@ -45,6 +45,9 @@ int config_push_endpoint(const struct config *config, const char *host, struct h
  * from this node's files. The list may be empty. Free each item with `credentials_fini`. */
 void config_credentials(const struct config *config, const char *authority, const char *repository,
                         struct credentials_list *ret_list);
+/* Returns the name of the credential helper for `authority`, or NULL. Only the node's own file can
+ * name one, never a Secret. */
+const char *config_helper(const struct config *config, const char *authority, bool is_listed);
 /* Returns the TLS options for `authority`. The result borrows strings from the config. */
 struct http_tls_options config_tls(const struct config *config, const char *authority);
 

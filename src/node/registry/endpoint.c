@@ -13,10 +13,12 @@
 /* Maximum authorization attempts per request. A second one is needed if the token has just
  * expired. */
 #define AUTHORIZATIONS_MAX 2
-/* Longest Retry-After delay to wait for. If the registry asks for more, the pull fails. */
+/* Longest Retry-After delay to wait for. If the registry asks for more, the request fails. */
 #define RETRY_AFTER_S_MAX 30
-#define BUSY_TRIES_MAX    3
-#define REASON_BYTES_MAX  ((size_t)64 << 10)
+/* The same for a pull, whose pod shows the reason only once it has failed. */
+#define PULL_RETRY_AFTER_S_MAX 1
+#define BUSY_TRIES_MAX         3
+#define REASON_BYTES_MAX       ((size_t)64 << 10)
 
 int endpoint_init(struct endpoint *endpoint, const struct http_url *url, const char *repository,
                   const struct http_tls_options *tls, struct credentials *credentials,
@@ -203,7 +205,8 @@ static bool wait_for_server(const struct endpoint *endpoint, const struct http_e
     /* Only a delay in seconds is supported. An HTTP date parses as 0 and is ignored. */
     unsigned long pause_s = text != NULL ? strtoul(text, NULL, 10) : 0;
     int status = http_status(exchange);
-    if ((status != 429 && status != 503) || pause_s == 0 || pause_s > RETRY_AFTER_S_MAX)
+    if ((status != 429 && status != 503) || pause_s == 0 ||
+        pause_s > (endpoint->pushes ? RETRY_AFTER_S_MAX : PULL_RETRY_AFTER_S_MAX))
         return false;
     for (unsigned long waited_ms = 0; waited_ms < pause_s * 1000; waited_ms += HTTP_CANCEL_MS) {
         if (endpoint->cancelled != NULL && atomic_load(endpoint->cancelled))
@@ -229,6 +232,8 @@ int endpoint_send(struct endpoint *endpoint, const struct endpoint_request *requ
         if (result < 0)
             return -1;
         int status = http_status(exchange);
+        if (request->ret_status != NULL)
+            *request->ret_status = status;
         if (strcmp(request->method, "GET") == 0 ? status == 200 || status == 206
                                                 : status / 100 == 2) {
             *ret_exchange = exchange;

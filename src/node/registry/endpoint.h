@@ -34,6 +34,7 @@ struct endpoint_request {
     const struct http_url *url;
     const char *headers; /* CRLF-terminated lines. */
     struct bytes body;
+    int *ret_status; /* Receives the status of each response. May be NULL. */
 };
 
 /* Formats the URL "<prefix>/<repository>/<path>". Fails with ERROR_LIMIT. */

@@ -135,9 +135,10 @@ int token_authorize(const struct endpoint *endpoint, const struct http_exchange 
         return error_set(error, ERROR_DENIED, "%s requires an unsupported authentication scheme",
                          endpoint->authority);
     if (endpoint->credentials.user == NULL)
-        return error_set(error, ERROR_DENIED, "%s requires a user name and password: %s",
-                         endpoint->authority,
-                         endpoint->pushes ? "use --username" : "add them to registries.yaml");
+        return error_set(
+            error, ERROR_DENIED, "%s requires a user name and password: %s", endpoint->authority,
+            endpoint->pushes ? "use --username"
+                             : "add them to registries.yaml, or configure a credential helper");
     *ret_authorization = basic_header(&endpoint->credentials);
     return 0;
 }

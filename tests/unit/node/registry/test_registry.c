@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <check.h>
+#include <fcntl.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <pthread.h>
@@ -12,11 +13,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "image/digest.h"
 #include "privileges.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -132,6 +135,8 @@ static void end(void)
 
 static struct buf got;
 static char config_file[64];
+static struct image_store *cache;
+static const char *docker_file;
 
 static void write_config(const char *text)
 {
@@ -159,7 +164,10 @@ static int ask_as(json_t *logins, const char *config, long offset_bytes)
     struct registry *registry = NULL;
     struct image_reference reference;
     const struct image_sink sink = {.write = on_bytes};
-    struct registry_options options = {.logins = logins, .cancelled = &cancelled};
+    struct registry_options options = {.docker_config_file = docker_file,
+                                       .logins = logins,
+                                       .store = cache,
+                                       .cancelled = &cancelled};
     write_config(config != NULL ? config : "configs: {'127.0.0.1:%d': {}}\n");
     options.config_file = config_file;
     (void)snprintf(name, sizeof(name), "127.0.0.1:%d/lib/web:1", server.port);
@@ -272,6 +280,7 @@ static const struct {
     {"HTTP/1.1 404 No\r\n\r\n{\"errors\":[{\"message\":\"manifest \\u001bunknown\"}]}",
      ERROR_NOT_FOUND, "manifest ?unknown"},
     {"HTTP/1.1 403 No\r\n\r\n", ERROR_DENIED, "denied"},
+    {"HTTP/1.1 429 Busy\r\nRetry-After: 20\r\n\r\n", ERROR_UNAVAILABLE, "HTTP status 429"},
     {"HTTP/1.1 429 Busy\r\nRetry-After: 600\r\n\r\n", ERROR_UNAVAILABLE, "rate limiting"},
     {"HTTP/1.1 500 Oh\r\n\r\n", ERROR_UNAVAILABLE, "status 500"},
     {"HTTP/1.1 418 Tea\r\n\r\n", ERROR_CORRUPT, "status 418"},
@@ -323,6 +332,100 @@ START_TEST(a_busy_registry_gets_a_backoff)
     };
     begin(turns, COUNT(turns));
     ck_assert_msg(ask(NULL, -1) == 0, "%s", error.message);
+    end();
+}
+END_TEST
+
+/* A store in which the manifest of every tag is "cached". */
+__typeof__(image_store_has) __wrap_image_store_has;
+__typeof__(image_store_blob) __wrap_image_store_blob;
+
+bool __wrap_image_store_has(struct image_store *store, const struct image_reference *reference,
+                            struct image_known *ret_known)
+{
+    (void)store, (void)reference;
+    *ret_known = (struct image_known){.is_pulled = true};
+    digest_of("cached", 6, ret_known->manifest_digest);
+    return true;
+}
+
+enum image_blob_state __wrap_image_store_blob(struct image_store *store, const char *digest,
+                                              int *ret_fd)
+{
+    (void)store, (void)digest;
+    *ret_fd = memfd_create("blob", MFD_CLOEXEC);
+    ck_assert_int_eq(pwrite(*ret_fd, "cached", 6, 0), 6);
+    return IMAGE_BLOB_COMPLETE;
+}
+
+#define HAS_DIGEST(hex)                                                                            \
+    "HTTP/1.1 200 OK\r\nContent-Length: 6\r\nDocker-Content-Digest: sha256:" hex "\r\n\r\n"
+
+static const struct {
+    const char *head, *get, *expected;
+} revalidations[] = {
+    {HAS_DIGEST("3673014e72b67383be302485694555a57ad393afdebaed6ded110a775bd0556d"), NULL,
+     "cached"},
+    {HAS_DIGEST("ab"), OK("new"), "new"},
+    {OK(""), OK("new"), "new"},
+    {"HTTP/1.1 501 No\r\n\r\n", OK("new"), "new"},
+    {"HTTP/1.1 403 No\r\n\r\n", "HTTP/1.1 403 No\r\n\r\n", NULL},
+    {"HTTP/1.1 429 Busy\r\nContent-Length: 9\r\n\r\n", NULL, NULL},
+};
+
+START_TEST(a_cached_tag_is_checked_with_head)
+{
+    const struct turn turns[] = {{"HEAD /v2/lib/web/manifests/1 ", NULL, revalidations[_i].head},
+                                 {MANIFEST, NULL, revalidations[_i].get}};
+    const char *expected = revalidations[_i].expected;
+    begin(turns, revalidations[_i].get != NULL ? 2 : 1);
+    cache = (void *)&server;
+    ck_assert_int_eq(ask(NULL, -1), expected != NULL ? 0 : -1);
+    cache = NULL;
+    ck_assert(expected == NULL || strcmp(buf_text(&got), expected) == 0);
+    end();
+}
+END_TEST
+
+static const struct {
+    const char *config;
+    bool is_secret;
+    const char *failure;
+} helpers[] = {
+    {"{\"credHelpers\": {\"127.0.0.1:%d\": \"good\"}, \"credsStore\": \"none\"}", false, NULL},
+    {"{\"credsStore\": \"good\"}", false, NULL},
+    {"{\"credHelpers\": {\"other.lan\": \"good\"}}", false, "requires a user name"},
+    {"{\"credHelpers\": {\"127.0.0.1:%d\": \"good\"}, \"credsStore\": \"good\"}", true,
+     "requires a user name"},
+    {"{\"credsStore\": \"none\"}", false, "docker-credential-none"},
+    {"{\"credsStore\": \"../good\"}", false, "is invalid"},
+};
+
+START_TEST(only_the_node_names_credential_helpers)
+{
+    static const struct turn turns[] = {{MANIFEST, "Authorization", DENIED},
+                                        {BASIC, NULL, OK("m")}};
+    char directory[] = "/tmp/shoal-test-helper-XXXXXX", program[96], file[64], path[96];
+    const char *failure = helpers[_i].failure;
+    begin(turns, failure == NULL ? 2 : 1);
+    (void)snprintf(program, sizeof(program), "%s/docker-credential-good", mkdtemp(directory));
+    int fd = open(program, O_WRONLY | O_CREAT | O_CLOEXEC, 0700);
+    (void)dprintf(fd,
+                  "#!/bin/sh\n[ \"$1 $(cat)\" = 'get 127.0.0.1:%d' ] &&\n"
+                  "echo '{\"Username\": \"me\", \"Secret\": \"secret\"}'\n",
+                  server.port);
+    (void)close(fd);
+    (void)snprintf(path, sizeof(path), "%s:/usr/bin:/bin", directory);
+    (void)setenv("PATH", path, 1);
+    write_config(helpers[_i].config);
+    memcpy(file, config_file, sizeof(file));
+    json_auto_t *logins = json_pack("[o]", json_load_file(file, 0, NULL));
+    docker_file = helpers[_i].is_secret ? NULL : file;
+    const int result = ask_as(helpers[_i].is_secret ? logins : NULL, NULL, -1);
+    docker_file = NULL;
+    ck_assert(unlink(file) == 0 && unlink(program) == 0 && rmdir(directory) == 0);
+    ck_assert_msg(failure == NULL ? result == 0 : strstr(error.message, failure) != NULL, "%s",
+                  error.message);
     end();
 }
 END_TEST
@@ -498,6 +601,8 @@ int main(void)
     tcase_add_loop_test(tcase, rejections_have_a_reason, 0, COUNT(rejections));
     tcase_add_test(tcase, a_wrong_password_is_not_retried_forever);
     tcase_add_test(tcase, a_busy_registry_gets_a_backoff);
+    tcase_add_loop_test(tcase, a_cached_tag_is_checked_with_head, 0, COUNT(revalidations));
+    tcase_add_loop_test(tcase, only_the_node_names_credential_helpers, 0, COUNT(helpers));
     tcase_add_test(tcase, redirect_loops_are_rejected);
     tcase_add_test(tcase, mirrors_are_tried_first);
     tcase_add_test(tcase, a_push_asks_for_a_token_that_allows_it);

@@ -17,5 +17,8 @@ int program_read(const char *command, struct buf *ret_output, struct error *erro
  * for a program that is stuck in the kernel. */
 int program_read_within(const char *command, int timeout_ms, struct buf *ret_output,
                         struct error *error);
+/* Like `program_read_within`, with `input` as the standard input unless it is NULL. */
+int program_query(const char *command, const char *input, int timeout_ms, struct buf *ret_output,
+                  struct error *error);
 
 #endif

@@ -29,7 +29,7 @@ struct http_request {
     const char *headers;   /* Extra CRLF-terminated lines, or NULL. Host is added automatically. */
     const char *form;      /* The POST body, or NULL for a GET. */
     const char *form_type; /* Defaults to application/x-www-form-urlencoded. */
-    const char *method;    /* Overrides GET or POST. May be NULL. HEAD is not supported. */
+    const char *method;    /* Overrides GET or POST. May be NULL. Read no body after HEAD. */
     struct bytes body;     /* A binary body, for a request with `method` and without `form`. */
     const struct http_tls *tls;
     const char *tls_name; /* The name that the certificate must have. NULL for the URL's host. */

@@ -18,14 +18,15 @@ struct registry_options {
     const char *docker_config_file; /* Path of a credentials file, which need not exist. */
     /* An array of Docker config.json objects from Secrets, tried before the files. May be NULL. */
     json_t *logins;
+    struct image_store *store;    /* Supplies the manifests of unchanged tags. May be NULL. */
     const atomic_bool *cancelled; /* Cancels requests in progress. */
 };
 
 struct registry;
 
-/* Creates a client for the repository in `reference`. Reads the configuration files but does not
- * connect. Fails with ERROR_INVALID if the configuration is invalid. Free it before the calling
- * thread exits, because its worker dies then. */
+/* Creates a client for the repository in `reference`. Reads the configuration files and runs
+ * their credential helpers, but does not connect. Fails with ERROR_INVALID if the configuration is
+ * invalid. Free it before the calling thread exits, because its worker dies then. */
 int registry_new(const struct registry_options *options, const char *reference,
                  struct registry **ret_registry, struct error *error);
 /* Accepts NULL. The registry's image source must no longer be in use. */
