@@ -128,6 +128,7 @@ static void on_image_timer(uv_timer_t *timer)
     builds_sweep(timer->data);
     tenant_tags_sweep(timer->data);
     volume_clone_reconcile(timer->data);
+    scrub_run(timer->data);
     prune_if_full(timer->data);
 }
 

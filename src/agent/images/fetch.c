@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "image/repair.h"
 #include "image_scope.h"
 #include "images_internal.h"
 #include "model/pod/build_pod.h"
@@ -16,7 +17,7 @@ bool fetch_request_equal(const struct fetch_request *a, const struct fetch_reque
 {
     return strcmp(a->image, b->image) == 0 && strcmp(a->pinned_digest, b->pinned_digest) == 0 &&
            strcmp(a->loaded.digest, b->loaded.digest) == 0 && strcmp(a->secrets, b->secrets) == 0 &&
-           (a->source == NULL) == (b->source == NULL);
+           (a->source == NULL) == (b->source == NULL) && a->checks_layers == b->checks_layers;
 }
 
 static int pull(struct agent *agent, const char *reference,
@@ -94,6 +95,7 @@ static int fetch_from_registry(struct agent *agent, const struct fetch_request *
     const struct registry_options options = {
         .config_file = agent->options->registries_file,
         .docker_config_file = REGISTRY_DOCKER_CONFIG_FILE,
+        .store = agent->image_store,
         .logins = pull_secrets_read(agent, request->secrets, &missing),
         .cancelled = &progress->cancelled,
     };
@@ -117,6 +119,22 @@ static int fetch_from_registry(struct agent *agent, const struct fetch_request *
     return result;
 }
 
+/* Whatever the stored blobs cannot repair is left to the pull. */
+static void check_layers(struct image_store *store, const char *image,
+                         struct image_progress *progress)
+{
+    struct image_reference reference;
+    struct image_known known;
+    struct image_strings checked = {.items = NULL};
+    if (image_reference_parse(image, &reference, &ERROR_INIT) < 0 ||
+        !image_store_has(store, &reference, &known))
+        return;
+    image_store_check(store, &reference, IMAGE_CHECK_QUICK, &checked, &progress->cancelled);
+    image_strings_fini(&checked);
+    if (!image_store_has_layers(store, &reference, &known))
+        (void)image_store_repair(store, known.manifest_digest, progress, &ERROR_INIT);
+}
+
 int fetch_image(struct agent *agent, const struct fetch_request *request,
                 struct image_progress *progress, struct peers_progress *peer_progress,
                 struct error *error)
@@ -129,6 +147,8 @@ int fetch_image(struct agent *agent, const struct fetch_request *request,
                                  .cancelled = &progress->cancelled,
                                  .progress = peer_progress};
     const char *loaded = request->loaded.digest;
+    if (request->checks_layers)
+        check_layers(agent->image_store, request->image, progress);
     if (request->source != NULL)
         return source_receive(agent, request, progress, peer_progress, error);
     if (strcmp(request->image, MODEL_BUILD_IMAGE) == 0)

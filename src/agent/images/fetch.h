@@ -17,6 +17,7 @@ struct fetch_request {
     struct image_prefetch prefetch;
     /* If not NULL, `image` is the copy of a source volume with this description. */
     const char *source;
+    bool checks_layers; /* Replaces damaged layers. Pods do not wait for this. */
 };
 
 bool fetch_request_equal(const struct fetch_request *a, const struct fetch_request *b);

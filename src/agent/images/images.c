@@ -32,10 +32,12 @@ void images_open(struct agent *agent)
     pulls_open(agent);
     blobs_open(agent);
     prefetch_open(agent);
+    scrub_open(agent);
 }
 
 void images_close(struct agent *agent)
 {
+    scrub_close(agent);
     prefetch_close(agent);
     pulls_close(agent);
     blobs_close(agent);
@@ -43,6 +45,7 @@ void images_close(struct agent *agent)
 
 void images_free(struct agent *agent)
 {
+    scrub_free(agent);
     blob_proofs_free(agent->images->proofs);
     image_store_close(agent->image_store);
     image_strings_fini(&agent->images->gc_names);

@@ -14,6 +14,7 @@ struct images {
     struct blobs *blobs;
     struct blob_proofs *proofs;
     struct prefetch *prefetch;
+    struct scrub *scrub;
     boot_ms_t prune_boot_ms; /* Earliest time to prune images to free space. */
     bool lacks_space; /* A pull has failed for lack of space since the last automatic prune. */
     uint64_t missing_bytes; /* The least that would let one of those pulls succeed, or 0. */
@@ -28,5 +29,11 @@ struct images {
     size_t gc_next;
     json_t *gc_unclaimed; /* Maps the stored names without an object to when that was noticed. */
 };
+
+/* Defined in scrub.c. Call `jobs_close` between the last two. */
+struct agent;
+void scrub_open(struct agent *agent);
+void scrub_close(struct agent *agent);
+void scrub_free(struct agent *agent);
 
 #endif

@@ -48,7 +48,8 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
     struct image_reference reference;
     char stored[IMAGE_REFERENCE_BYTES_MAX];
     struct fetch_request request = {
-        .image = namespace_images_resolve(agent, namespace_name, image, "", stored)};
+        .image = namespace_images_resolve(agent, namespace_name, image, "", stored),
+        .checks_layers = true};
     if (image_reference_parse(request.image, &reference, error) < 0 ||
         (namespace_name != NULL &&
          image_scope_check_name(reference.name, namespace_name, error) < 0))

@@ -15,7 +15,7 @@
 #include "base/utf8.h"
 #include "fetch.h"
 #include "image/namespace.h"
-#include "image/source.h"
+#include "image/repair.h"
 #include "images_internal.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
@@ -257,7 +257,7 @@ static bool is_stored(const struct agent *agent, const char *image)
     struct image_reference reference;
     struct image_known known;
     return image_reference_parse(image, &reference, &ERROR_INIT) == 0 &&
-           image_store_has(agent->image_store, &reference, &known);
+           image_store_has_layers(agent->image_store, &reference, &known);
 }
 
 /* A source needs its space at once, so it can fail long before the disk counts as full. */

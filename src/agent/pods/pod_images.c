@@ -8,6 +8,7 @@
 #include "configs.h"
 #include "csi_volumes.h"
 #include "host_info.h"
+#include "image/repair.h"
 #include "images/image_scope.h"
 #include "images/namespace_images.h"
 #include "images/pinned_digest.h"
@@ -50,10 +51,10 @@ static bool has_image(struct agent *agent, const struct wanted_image *wanted,
 {
     struct image_known known;
     struct image_reference pinned = {.name = ""};
-    bool has = image_store_has(agent->image_store, reference, &known);
+    bool has = image_store_has_layers(agent->image_store, reference, &known);
     if (request->pinned_digest[0] != '\0') {
         memcpy(pinned.digest, request->pinned_digest, sizeof(pinned.digest));
-        return image_store_has(agent->image_store, &pinned, &known);
+        return image_store_has_layers(agent->image_store, &pinned, &known);
     }
     if (request->loaded.digest[0] != '\0')
         return has && strcmp(known.manifest_digest, request->loaded.digest) == 0;

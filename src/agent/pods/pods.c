@@ -10,6 +10,7 @@
 #include "configs.h"
 #include "csi/csi.h"
 #include "csi_volumes.h"
+#include "images/images.h"
 #include "images/pulls.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "network/policies.h"
@@ -495,6 +496,18 @@ static void retire_if_done(struct agent *agent, const char *id, const struct cor
     pods_drop(agent, pod);
 }
 
+/* A container may have failed because its image is damaged. */
+static void suspect_images(struct agent *agent, const struct pod_status *report,
+                           const struct core_pod *pod)
+{
+    for (size_t i = 0; i < pod->containers_count; i++) {
+        const struct wire_container_status *container = &report->containers[i];
+        if (container->image_id.size_bytes > 0 && !container->ready &&
+            (pod->refused || container->exit_code != 0 || container->last_exit_code != 0))
+            scrub_suspect(agent, report->image_ids[i]);
+    }
+}
+
 void pods_on_status(void *user, const struct runtime_status *status)
 {
     struct agent *agent = user;
@@ -511,6 +524,8 @@ void pods_on_status(void *user, const struct runtime_status *status)
         }
         return;
     }
+    if (!status->terminating)
+        suspect_images(agent, &report, &event.pod);
     bool is_healthy = quarantine_enter_pod(agent, event.pod.pod_uid);
     if (status->gone)
         on_gone(agent, pod, &event);

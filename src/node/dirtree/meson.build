@@ -1,6 +1,7 @@
 dirtree_inc = include_directories('include')
 dirtree_lib = static_library('dirtree', files(
     'attribute.c',
+    'checksum.c',
     'compact.c',
     'contents.c',
     'delta.c',

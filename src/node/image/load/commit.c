@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "files.h"
 #include "image/digest.h"
+#include "store/layer_check.h"
 #include "store/layer_fixup.h"
 #include "store/store_internal.h"
 #include "store/unpacked.h"
@@ -110,13 +111,20 @@ static int verify_layer(const struct commit *commit, const struct plan_layer *la
     return result < 0 || is_known ? result : unpacked_check_diff_id(layer->diff_id, diff_id, error);
 }
 
+static bool is_intact(const struct commit *commit, const struct layer_info *info)
+{
+    fd_auto_t fd = files_open_beneath(commit->store->layers_fd, digest_hex(info->diff_id),
+                                      O_RDONLY | O_DIRECTORY, 0);
+    return layer_check(fd, info->size_bytes, IMAGE_CHECK_ALL, commit->options->cancelled);
+}
+
 static int prepare_layer(struct commit *commit, const struct plan_layer *layer, struct error *error)
 {
     struct commit_layer entry = {.is_new = false};
     if (find_layer(commit, layer->diff_id) != NULL)
         return verify_layer(commit, layer, error);
     int result = store_layer_info(commit->store, layer->diff_id, &entry.info, error);
-    if (result == 0) {
+    if (result == 0 && (layer->file == NULL || is_intact(commit, &entry.info))) {
         result = verify_layer(commit, layer, error);
     } else {
         entry.is_new = true;

@@ -17,6 +17,7 @@
 #include "format/config.h"
 #include "format/platform.h"
 #include "image/digest.h"
+#include "image/repair.h"
 #include "os/thread.h"
 #include "store/layer_fixup.h"
 #include "string_list.h"
@@ -25,6 +26,26 @@
 #define THREADS_MAX 3
 /* Maximum nesting of image indexes. One level is usual, but registries may add more. */
 #define INDEX_DEPTH_MAX 4
+
+/* ---- The source of a repair, which has only the store's own blobs */
+
+static int no_manifest(void *context, const struct image_reference *reference, struct buf *text,
+                       struct error *error)
+{
+    (void)context, (void)reference, (void)text;
+    return error_set(error, ERROR_NOT_FOUND, "the stored copy is missing or damaged");
+}
+
+static int no_blob(void *context, const struct image_reference *reference, const char *digest,
+                   uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
+                   struct error *error)
+{
+    (void)digest, (void)size_bytes, (void)offset_bytes, (void)sink;
+    return no_manifest(context, reference, NULL, error);
+}
+
+static const struct image_source repair_source = {
+    .origin = "repair", .manifest = no_manifest, .blob = no_blob};
 
 /* ---- Documents */
 
@@ -356,10 +377,10 @@ static int add_to_index(struct pull *pull, struct error *error)
     if (result == 0) {
         fill_entry(pull, &entry);
         result = store_fix_up_layers(store, &entry, &pull->options, open_layer, pull, error);
-        if (result < 0)
+        if (result < 0 || pull->source == &repair_source)
             index_image_fini(&entry);
     }
-    if (result == 0) {
+    if (result == 0 && pull->source != &repair_source) {
         image_index_copy(&store->index, &index);
         image_index_add(&index, &entry);
         result = store_replace_index(store, &index, NULL, error);
@@ -489,4 +510,12 @@ int image_store_pull(struct image_store *store, const char *reference,
         (void)image_store_clean(store, &ignored);
     }
     return result;
+}
+
+int image_store_repair(struct image_store *store, const char *manifest_digest,
+                       struct image_progress *progress, struct error *error)
+{
+    char reference[IMAGE_REFERENCE_BYTES_MAX], digest[IMAGE_DIGEST_BYTES_MAX];
+    (void)snprintf(reference, sizeof(reference), "repair@%s", manifest_digest);
+    return image_store_pull(store, reference, &repair_source, NULL, progress, digest, error);
 }

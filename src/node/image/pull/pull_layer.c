@@ -317,9 +317,27 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
     return result;
 }
 
+/* Unpacking would not notice damage to an uncompressed blob, because it trusts the digest. */
+static void drop_damaged_blob(struct image_store *store, const struct descriptor *blob)
+{
+    char found[IMAGE_DIGEST_BYTES_MAX];
+    fd_auto_t fd = files_open_beneath(store->blobs_fd, digest_hex(blob->digest), O_RDONLY, 0);
+    if (fd < 0)
+        return;
+    MEM_AUTO uint8_t *data = mem_alloc(READ_BYTES, 1);
+    struct digest *digest = digest_new();
+    for (ssize_t size; (size = fd_read_full(fd, data, READ_BYTES)) > 0;)
+        digest_add(digest, data, (size_t)size);
+    digest_take(digest, found);
+    digest_free(digest);
+    if (strcmp(found, blob->digest) != 0)
+        (void)unlinkat(store->blobs_fd, digest_hex(blob->digest), 0);
+}
+
 static int get_from_anywhere(struct pull *pull, const struct descriptor *blob,
                              struct pull_layer *layer, struct error *error)
 {
+    drop_damaged_blob(pull->store, blob);
     int result = get(pull, blob, layer, error);
     for (int i = 0; i < 2 && result < 0 && pull_try_other_origin(pull, blob->digest, error); i++)
         result = get(pull, blob, layer, error);

@@ -114,20 +114,26 @@ static int create_image(const struct image_store *store, const struct index_imag
     return 0;
 }
 
+struct index store_copy_entry(struct image_store *store, const struct image_reference *reference)
+{
+    struct index one = {.items = NULL};
+    pthread_mutex_lock(&store->fast);
+    long position = image_index_find(&store->index, reference);
+    if (position >= 0)
+        image_index_copy(&(struct index){.items = &store->index.items[position], .count = 1}, &one);
+    pthread_mutex_unlock(&store->fast);
+    return one;
+}
+
 int image_store_find(struct image_store *store, const char *reference, struct image **ret_image,
                      struct error *error)
 {
     struct image_reference parsed;
     char quoted[QUOTED_BYTES_MAX];
-    struct index one = {.items = NULL};
     if (image_reference_parse(reference, &parsed, error) < 0)
         return -1;
-    pthread_mutex_lock(&store->fast);
-    long position = image_index_find(&store->index, &parsed);
-    if (position >= 0)
-        image_index_copy(&(struct index){.items = &store->index.items[position], .count = 1}, &one);
-    pthread_mutex_unlock(&store->fast);
-    if (position < 0)
+    struct index one = store_copy_entry(store, &parsed);
+    if (one.count == 0)
         return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
                          text_quote(reference, quoted));
     int result = create_image(store, &one.items[0], ret_image, error);

@@ -15,11 +15,8 @@
 #include "files.h"
 #include "image/digest.h"
 #include "image/source.h"
-#include "store_internal.h"
+#include "layer_check.h"
 #include "string_list.h"
-
-/* Marks a layer that the index has lost. It is kept for as long as any pod runs. */
-#define LOST_PREFIX "lost-"
 
 int image_store_remove(struct image_store *store, const char *reference, struct error *error)
 {
@@ -102,17 +99,6 @@ static int sweep_layer(struct image_store *store, const char *name, uint64_t *fr
     return 0;
 }
 
-/* Renames the layer, so that no image can use it. The mounts of running pods stay intact. */
-static int set_layer_aside(struct image_store *store, const struct dirent *entry,
-                           struct error *error)
-{
-    char name[32];
-    (void)snprintf(name, sizeof(name), LOST_PREFIX "%llu", (unsigned long long)entry->d_ino);
-    if (renameat(store->layers_fd, entry->d_name, store->layers_fd, name) < 0)
-        return error_set_errno(error, errno, "cannot rename layer %s", entry->d_name);
-    return 0;
-}
-
 static bool is_kept_layer(struct image_store *store, const char *name)
 {
     pthread_mutex_lock(&store->fast);
@@ -145,9 +131,11 @@ static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_byt
             (what != SWEEP_LAYERS_EVEN_IF_HELD && holds_has(&store->holds, name)) ||
             (layers && is_kept_layer(store, name)))
             continue;
-        result = may_be_mounted ? set_layer_aside(store, entry, error)
-                 : layers       ? sweep_layer(store, name, freed_bytes, error)
-                                : sweep_blob(store, name, freed_bytes, error);
+        if (!may_be_mounted)
+            result = layers ? sweep_layer(store, name, freed_bytes, error)
+                            : sweep_blob(store, name, freed_bytes, error);
+        else if (layer_set_aside(store, name) < 0)
+            result = error_set_errno(error, errno, "cannot rename layer %s", name);
     }
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "cannot read %s", store->root_path);

@@ -15,7 +15,7 @@
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "format/json.h"
-#include "store_internal.h"
+#include "layer_check.h"
 
 #define RESERVE_FILE "reserve"
 /* Space to reserve in addition to the index size. It covers rounding up to whole blocks, and one
@@ -181,6 +181,7 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
         return -1;
     if (dirtree_remove_contents(store->tmp_fd, 0) < 0)
         return error_set_errno(error, errno, "cannot clean %s/tmp", store->root_path);
+    layers_check_copied(store);
     if (store_sweep_unsynced(store, error) < 0)
         return -1;
     store_keep_reserve(store);

@@ -13,6 +13,7 @@
 #include "load/plan.h"
 
 #define PART_PREFIX      "part-" /* tmp/part-<download ID> is a partial blob. */
+#define LOST_PREFIX      "lost-" /* A damaged or unindexed layer, kept while any pod runs. */
 #define LAYER_FILE       "layer.json"
 #define LAYER_FILE_BYTES ((size_t)4096)
 #define LAYER_EMPTY                                                                                \
@@ -67,6 +68,9 @@ int store_check_syncs(const struct image_store *store, unsigned count_before, st
 /* Reserves disk space for a second copy of index.json, so that images can be removed even when the
  * disk is full. */
 void store_keep_reserve(const struct image_store *store);
+
+/* find.c: returns an index with a copy of the image's entry, or an empty one. */
+struct index store_copy_entry(struct image_store *store, const struct image_reference *reference);
 
 /* Defined in pin.c. */
 int store_read_pins(struct image_store *store, struct error *error);

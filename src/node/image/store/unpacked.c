@@ -8,12 +8,12 @@
 #include <sys/xattr.h>
 
 #include "dirtree/attribute.h"
-#include "dirtree/dirtree.h"
 #include "files.h"
 #include "format/json.h"
 #include "image/digest.h"
 #include "image/user_overlay.h"
 #include "layer/rootfs.h"
+#include "layer_check.h"
 
 /* The file next to layer.json that stores `layer_directories.implied`. */
 #define IMPLIED_FILE      "implied"
@@ -100,8 +100,10 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
     buf_fini(&implied_context.implied);
     if (result == 0)
         result = write_layer_info(layer_fd, &info, error);
-    if (result == 0)
+    if (result == 0) {
+        (void)layer_check(layer_fd, info.size_bytes, IMAGE_CHECK_QUICK, options->cancelled);
         *ret_info = info;
+    }
     return result;
 }
 
@@ -142,10 +144,8 @@ int unpacked_publish(struct image_store *store, int parent_fd, const char *name,
                      struct error *error)
 {
     const char *hex = digest_hex(layer);
-    /* Remove any directory that is in the way. It can only be an incomplete layer without
-     * layer.json, left by a manual repair. */
-    if (dirtree_remove(store->layers_fd, hex) < 0 ||
-        renameat(parent_fd, name, store->layers_fd, hex) < 0)
+    /* A directory that is in the way is a damaged layer, which pods may have mounted. */
+    if (layer_set_aside(store, hex) < 0 || renameat(parent_fd, name, store->layers_fd, hex) < 0)
         return error_set_errno(error, errno, "cannot store layer %s", layer);
     return 0;
 }

@@ -3,10 +3,11 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/architecture.h"
-#include "image/source.h"
+#include "image/repair.h"
 #include "image_fixture.h"
 
 #define NAME "registry.lan:5000/web:1"
@@ -199,6 +200,70 @@ START_TEST(the_source_decides_which_stored_blobs_an_image_gets)
     image_store_list_users(store, registry.made.config, NULL, &users);
     ck_assert_uint_eq(users.count, 1);
     image_strings_fini(&users);
+    image_store_close(store);
+}
+END_TEST
+
+enum { ROT, REMOVED, ADDED, MODE, ROT_IN_BLOB_TOO, OPAQUE_IN_COPY, LAYER_DAMAGES_COUNT };
+
+static void rot(const char *path)
+{
+    struct stat before;
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    ck_assert(fstat(fd, &before) == 0 && pwrite(fd, "!", 1, before.st_size / 2) == 1);
+    ck_assert_int_eq(futimens(fd, (struct timespec[]){before.st_atim, before.st_mtim}), 0);
+    (void)close(fd);
+}
+
+static bool passes_check(struct image_store *store, bool checks)
+{
+    struct image_reference reference;
+    struct image_known known;
+    struct image_strings checked = {.items = NULL};
+    ck_assert_int_eq(image_reference_parse(NAME, &reference, &fixture_error), 0);
+    if (checks)
+        image_store_check(store, &reference, IMAGE_CHECK_ALL, &checked, NULL);
+    image_strings_fini(&checked);
+    return image_store_has_layers(store, &reference, &known);
+}
+
+START_TEST(a_damaged_layer_is_replaced)
+{
+    struct image_store *store = fixture_store();
+    struct image_progress progress = {.total_bytes = 0};
+    char blob[128];
+    publish((enum pack)0);
+    ck_assert_int_eq(pull(store, NAME), 0);
+    struct image *image = must_find(store, NAME);
+    ck_assert_int_eq(image_store_pin(store, "pod", image->id, &fixture_error), 0);
+    ck_assert_int_eq(chdir(image->lowerdirs.items[0]), 0); /* Like the mount of a running pod. */
+    (void)snprintf(blob, sizeof(blob), "../../../blobs/sha256/%s", registry.made.layer_blob + 7);
+    if (_i == ROT || _i == ROT_IN_BLOB_TOO)
+        rot("etc/os");
+    if (_i == ROT_IN_BLOB_TOO)
+        rot(blob);
+    ck_assert(_i != REMOVED || unlink("etc/os") == 0);
+    ck_assert(_i != ADDED || mkdir("etc/new", 0755) == 0);
+    ck_assert(_i != MODE || chmod("etc/os", 0600) == 0);
+    if (_i == OPAQUE_IN_COPY) {
+        image_store_close(store);
+        /* Only the host's root may set that attribute. */
+        ck_assert(setxattr("etc", "trusted.overlay.opaque", "y", 1, 0) == 0 ||
+                  chmod("etc", 0700) == 0);
+        ck_assert_int_eq(system("cp ../layer.json ../copy && mv ../copy ../layer.json"), 0);
+        store = fixture_store();
+    }
+    ck_assert(!passes_check(store, _i != OPAQUE_IN_COPY));
+    ck_assert_int_eq(image_store_repair(store, registry.manifest, &progress, &fixture_error),
+                     _i == ROT_IN_BLOB_TOO ? -1 : 0);
+    ck_assert(_i != ROT_IN_BLOB_TOO || pull(store, NAME) == 0);
+    ck_assert(passes_check(store, true));
+    ck_assert(image_store_gc(store, NULL, &fixture_error) == 0 && access("etc", F_OK) == 0);
+    ck_assert_int_eq(chdir(image->lowerdirs.items[0]), 0);
+    char *text = read_text("etc/os");
+    ck_assert_ptr_null(strchr(text, '!'));
+    free(text);
+    image_free(image);
     image_store_close(store);
 }
 END_TEST
@@ -822,6 +887,7 @@ int main(void)
     tcase_add_test(cases, a_relayed_blob_does_not_count_as_received);
     tcase_add_test(cases, a_corrupt_source_is_replaced_by_another);
     tcase_add_test(cases, a_blob_can_be_served_to_peers);
+    tcase_add_loop_test(cases, a_damaged_layer_is_replaced, 0, LAYER_DAMAGES_COUNT);
     tcase_add_test(cases, a_pull_can_be_canceled);
     tcase_add_test(cases, a_copy_of_a_loaded_image_has_all_its_blobs);
     tcase_add_test(cases, the_source_decides_which_stored_blobs_an_image_gets);
