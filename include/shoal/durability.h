@@ -12,4 +12,7 @@ bool core_awaits_objects_on_disk(const struct core *core);
  * after one round trip. O(waiting writes). */
 bool core_awaits_verdicts(const struct core *core);
 
+/* While EFFECT_TABLE_META has this key, the node waits for a peer's state. */
+#define CORE_UNSYNCHRONIZED_KEY EFFECT_META_PREFIX "unsynchronized"
+
 #endif

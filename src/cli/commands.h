@@ -121,6 +121,7 @@
         COMMAND(set_aside_restore) \
         COMMAND(set_aside_discard) \
         COMMAND(state_save) \
+        COMMAND(state_repair) \
         COMMAND(state_restore) \
         COMMAND(gossip_status) \
         COMMAND(gossip_trace) \

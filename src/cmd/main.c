@@ -28,6 +28,7 @@ int main(int argc, char **argv)
         .image_push = image_push,
         .backup_offline = backup_offline,
         .restore_offline = restore_offline,
+        .repair_offline = repair_offline,
         .backup_each_object = backup_each_object,
     };
     struct cli_io io;

@@ -5,15 +5,18 @@
 
 #include "agent/agent.h"
 #include "agent/backup.h"
+#include "agent/uninstall.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
 #include "backup/offline_backup.h"
 #include "base/bytes.h"
+#include "disk/salvage.h"
 #include "keys/key_ring_file.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "seal/identity.h"
+#include "shoal/durability.h"
 #include "volume/manifest.h"
 #include "volume/volume.h"
 
@@ -55,18 +58,30 @@ int backup_copy(struct disk *disk, const char *data_dir, const char *file, bool 
     return result;
 }
 
+/* Returns 1 and sets `error` to a warning if the state has lost records. */
+static int warn_of_losses(struct disk *disk, const char *file, struct error *error)
+{
+    buf_auto_t lines = BUF_INIT;
+    if (disk_losses(disk, &lines) == 0)
+        return 0;
+    (void)error_set(error, ERROR_CORRUPT, "skipped the damaged records of %.200s:%.700s%s", file,
+                    buf_text(&lines), lines.size_bytes > 700 ? "..." : "");
+    return 1;
+}
+
 int backup_offline(const char *data_dir, const char *file, bool with_keys, struct error *error)
 {
     char path[4096];
     struct disk *disk = NULL;
-    const struct disk_config config = {.path = data_dir};
     (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
-    if (access(path, F_OK) != 0) /* Check first, because opening would create the file. */
+    if (access(path, F_OK) != 0)
         return error_set_errno(error, errno, "cannot find a state database to back up in %s",
                                data_dir);
-    if (disk_open(&config, &disk, error) < 0)
+    if (disk_salvage(path, data_dir, &disk, error) < 0)
         return -1;
     int result = backup_copy(disk, data_dir, file, with_keys, error);
+    if (result == 0)
+        result = warn_of_losses(disk, path, error);
     disk_close(disk);
     return result;
 }
@@ -151,13 +166,14 @@ int backup_each_object(const char *file, const char *data_dir, backup_object_vis
 {
     struct reading reading = {.visit = visit, .context = context, .error = error};
     struct disk *disk = NULL;
-    if (disk_open_backup(file, &disk, error) < 0)
-        return -1;
+    if (disk_salvage(file, NULL, &disk, error) < 0)
+        return error_prefix(error, "the backup");
     load_keys(disk, data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT, &reading);
     int result = disk_each(disk, DISK_OBJECTS, read_record, &reading, error);
     explicit_bzero(reading.keys, sizeof(reading.keys));
+    result = result < 0 || reading.result < 0 ? -1 : warn_of_losses(disk, file, error);
     disk_close(disk);
-    return result < 0 ? -1 : reading.result;
+    return result;
 }
 
 /* ---- Restoring a whole node */
@@ -243,4 +259,98 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
     disk_batch_free(changes);
     return result < 0 ? -1
                       : backup_each_object(file, directory, note_sealed, ret_undecryptable, error);
+}
+
+/* ---- Repairing a node's state (docs/adr/0268) */
+
+struct repair {
+    struct disk *disk;
+    struct disk_batch *changes;
+};
+
+static bool has_record(struct disk *disk, enum disk_table table, struct bytes key)
+{
+    buf_auto_t value = BUF_INIT;
+    return disk_get(disk, table, key, &value, &ERROR_INIT) == 0;
+}
+
+/* An earlier version or tombstone must not take the place of a lost object. */
+static bool drop_history_of_lost(void *context, struct bytes key, struct bytes value)
+{
+    const struct repair *repair = context;
+    const struct bytes object = {key.data, strnlen((const char *)key.data, key.size_bytes)};
+    (void)value;
+    if (!has_record(repair->disk, DISK_OBJECTS, object))
+        disk_batch_delete(repair->changes, DISK_HISTORY, key);
+    return true;
+}
+
+static int write_repaired(struct disk *disk, const char *directory, bool is_new, bool rejoins,
+                          struct error *error)
+{
+    struct repair repair = {disk, disk_batch_new()};
+    const uint32_t emptied = is_new ? omit_identity(repair.changes).tables_emptied : 0;
+    if (rejoins)
+        disk_batch_put(repair.changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY),
+                       bytes_of_string("1"));
+    int result = disk_each(disk, DISK_HISTORY, drop_history_of_lost, &repair, error);
+    if (result == 0)
+        result = disk_repair(disk, directory, emptied, repair.changes, error);
+    disk_batch_free(repair.changes);
+    return result;
+}
+
+static int repair_salvaged(struct disk *disk, const char *directory, bool accepts_loss,
+                           struct buf *report, struct error *error)
+{
+    buf_auto_t lines = BUF_INIT;
+    const uint32_t lost = disk_losses(disk, &lines);
+    const bool rejoins = lost != 0 && agent_has_peers(directory);
+    const bool is_new = rejoins || (lost & 1U << DISK_REGISTERS) != 0 ||
+                        !has_record(disk, DISK_META, bytes_of_string("node-seed")) ||
+                        !has_record(disk, DISK_META, bytes_of_string("generation"));
+    if (lost != 0)
+        buf_printf(report, "These records are lost, and their names may be damaged too:%s\n",
+                   buf_text(&lines));
+    if (lost != 0 && !rejoins && !accepts_loss)
+        return error_set(error, ERROR_CONFLICT,
+                         "nothing was changed, because no other node has these records. A lost "
+                         "ban, policy, quota, webhook or namespace label no longer restricts "
+                         "anyone, a Job may run again, and a StatefulSet may replace a lost PVC "
+                         "with an empty one. To continue without them, add --accept-loss");
+    if ((lost != 0 && volume_distrust_records(directory, error) < 0) ||
+        write_repaired(disk, directory, is_new, rejoins, error) < 0)
+        return -1;
+    buf_append_text(report, "Repaired the state, and kept the old file beside it.\n");
+    if (is_new)
+        buf_append_text(report, "This node gets a new identity, which restarts its pods. If its "
+                                "vote was needed, run `shoal lease reset --voters-are-lost`.\n");
+    buf_append_text(report,
+                    lost == 0 ? "No record was lost. Start the agent.\n"
+                    : rejoins ? "Start the agent. It gets the lost objects from the other nodes.\n"
+                              : "Start the agent and apply the lost objects again. With "
+                                "--safe-mode, no pod starts or stops in the meantime.\n");
+    return 0;
+}
+
+int repair_offline(const char *data_dir, bool accepts_loss, struct buf *ret_report,
+                   struct error *error)
+{
+    char path[4096];
+    struct disk *disk = NULL;
+    const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
+    (void)snprintf(path, sizeof(path), "%s/state.mdb", directory);
+    int result = disk_salvage(path, directory, &disk, error);
+    if (result < 0 && error->code == ERROR_CORRUPT)
+        return error_set(error, ERROR_CORRUPT,
+                         "%.500s has no readable record. If the cluster has other nodes, move only "
+                         "this file away and start the agent with --join. Otherwise run `shoal "
+                         "admin state restore`",
+                         path);
+    if (result == 0 && disk_needs_repair(disk))
+        result = repair_salvaged(disk, directory, accepts_loss, ret_report, error);
+    else if (result == 0)
+        buf_printf(ret_report, "%s is not damaged.\n", path);
+    disk_close(disk);
+    return result;
 }

@@ -277,7 +277,11 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
     int result = parse_selection(&selection, error);
     if (result == 0)
         result = read_backup(&selection, visit, error);
-    if (result == 0)
+    if (result > 0) {
+        (void)fprintf(cli->io.err, "Warning: %s\n", error->message);
+        ret_objects->skipped_count++;
+    }
+    if (result >= 0)
         result = check_found(&selection, error);
     drop_unused_implied(ret_objects);
     for (size_t i = 0; i < ret_objects->count; i++) {

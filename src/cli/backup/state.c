@@ -1,4 +1,4 @@
-/* shoal admin state save and restore: copy a node's state to a file, and back. */
+/* shoal admin state save, restore and repair: the commands for a node's state file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -9,6 +9,7 @@
 #include "client/client.h"
 #include "os/file.h"
 #include "os/platform.h"
+#include "output/output.h"
 
 static const struct cli_option save_options[] = {
     {.name = "data-dir",
@@ -92,7 +93,9 @@ static int run_state_save(struct cli *cli, const struct cli_arguments *arguments
                             : "%s: saved this node's state without keys; only a cluster with the "
                               "keys can decrypt its Secrets\n",
                   file);
-    return CLI_OK;
+    if (result > 0)
+        (void)fprintf(cli->io.err, "Warning: %s\n", error.message);
+    return result > 0 ? RESTORE_EXIT_SKIPPED : CLI_OK;
 }
 
 const struct cli_command command_state_save = {
@@ -132,11 +135,16 @@ static int run_state_restore(struct cli *cli, const struct cli_arguments *argume
     bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one file from `shoal admin state save`");
-    if (cli_require_agent_code(cli, &error) < 0 ||
-        cli->program->restore_offline(cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
-                                      cli_flag(arguments, "force", false), &new_identity, &unopened,
-                                      &error) < 0)
+    int result = cli_require_agent_code(cli, &error);
+    if (result == 0)
+        result = cli->program->restore_offline(
+            cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
+            cli_flag(arguments, "force", false), &new_identity, &unopened, &error);
+    if (result < 0)
         return cli_fail(cli, &error);
+    if (result > 0)
+        output_warning(cli, "the file lacks records that were damaged; run `shoal admin state "
+                            "repair` before you start the agent");
     if (new_identity && !requested)
         cli_print(cli, "this node gets a new identity, because the backup has no node key that "
                        "belongs to this disk");
@@ -150,7 +158,7 @@ static int run_state_restore(struct cli *cli, const struct cli_arguments *argume
                  ? "restored as a new node; start the agent, with --join if other nodes are running"
                  : "restored; start the agent as before");
     /* --new-identity is for joining a running cluster, which has the keys. */
-    return unopened.size_bytes > 0 && !requested ? RESTORE_EXIT_SKIPPED : CLI_OK;
+    return result > 0 || (unopened.size_bytes > 0 && !requested) ? RESTORE_EXIT_SKIPPED : CLI_OK;
 }
 
 const struct cli_command command_state_restore = {
@@ -168,4 +176,42 @@ const struct cli_command command_state_restore = {
     .options = restore_options,
     .operands = CLI_OPERANDS_FILES,
     .run = run_state_restore,
+};
+
+static const struct cli_option repair_options[] = {
+    {.name = "data-dir",
+     .value = "DIR",
+     .help = "Data directory of this node's agent (default: /var/lib/shoal)"},
+    {.name = "accept-loss", .help = "Continue without records that no other node has"},
+    {.name = NULL},
+};
+
+static int run_state_repair(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    buf_auto_t report = BUF_INIT;
+    if (cli_operands_count(arguments) != 0)
+        return cli_usage_error(cli, arguments, "specify the data directory with --data-dir");
+    int result = cli_require_agent_code(cli, &error);
+    if (result == 0)
+        result = cli->program->repair_offline(cli_value(arguments, "data-dir"),
+                                              cli_flag(arguments, "accept-loss", false), &report,
+                                              &error);
+    (void)fputs(buf_text(&report), cli->io.out);
+    (void)fflush(cli->io.out);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+const struct cli_command command_state_repair = {
+    .name = "admin state repair",
+    .synopsis = "",
+    .summary = "Recover the intact records of a damaged state file",
+    .description =
+        "The node's agent must be stopped. Lists the lost records, and keeps the damaged file.\n"
+        "A node with peers then gets a new identity, and receives the lost objects from them.\n"
+        "A single node that has lost records is repaired only with --accept-loss.",
+    .examples = "shoal admin state repair\n"
+                "shoal admin state repair --accept-loss",
+    .options = repair_options,
+    .run = run_state_repair,
 };

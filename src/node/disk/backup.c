@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "disk_internal.h"
 
-static int copy_to(MDB_env *env, const char *part, struct error *error)
+int copy_to(MDB_env *env, const char *part, struct error *error)
 {
     (void)unlink(part); /* An interrupted backup may have left this file. */
     int fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -33,7 +33,7 @@ static int copy_edited(struct disk *disk, const char *part, const struct disk_ed
     int result = copy_to(disk->env, draft, error);
     if (result == 0)
         result = state_edit(draft, edit, error);
-    if (result == 0 && (result = open_env(draft, disk->file_bytes_max, &env, error)) == 0) {
+    if (result == 0 && (result = open_env(draft, disk->file_bytes_max, 0, &env, error)) == 0) {
         result = copy_to(env, part, error);
         mdb_env_close(env);
     }
@@ -54,6 +54,8 @@ int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edi
     (void)snprintf(part, sizeof(part), "%s.part", path);
     int result =
         edit != NULL ? copy_edited(disk, part, edit, error) : copy_to(disk->env, part, error);
+    if (result == 0 && (result = state_verify(part, error)) != 0 && error->code == ERROR_CORRUPT)
+        (void)record_corrupt(disk->path, "its copy failed verification", error);
     if (result == 0 && renameat2(AT_FDCWD, part, AT_FDCWD, path, RENAME_NOREPLACE) != 0)
         result = error_set_errno(error, errno, "cannot write the backup %s", path);
     if (result != 0)
@@ -61,25 +63,12 @@ int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edi
     return result;
 }
 
-static int open_read_only(struct disk *disk)
+int open_read_only(struct disk *disk, struct error *error)
 {
-    static const enum disk_table tables[] = {DISK_META, DISK_OBJECTS};
-    MDB_txn *txn = NULL;
-    int status = mdb_env_create(&disk->env);
-    if (status == 0)
-        status = mdb_env_set_maxdbs(disk->env, DISK_TABLES_COUNT + 1);
-    if (status == 0)
-        status = mdb_env_open(disk->env, disk->path, MDB_RDONLY | MDB_NOLOCK | MDB_NOSUBDIR, 0600);
-    if (status == 0)
-        status = mdb_txn_begin(disk->env, NULL, MDB_RDONLY, &txn);
-    if (status != 0)
-        return status;
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && status == 0; i++)
-        status = mdb_dbi_open(txn, disk_table_name(tables[i]), 0, &disk->tables[tables[i]]);
-    if (status == 0)
-        return mdb_txn_commit(txn); /* Commit, because an abort would close the table handles. */
-    mdb_txn_abort(txn);
-    return status;
+    if (open_env(disk->path, DISK_FILE_BYTES_DEFAULT, MDB_RDONLY | MDB_NOLOCK, &disk->env, error) !=
+        0)
+        return -1;
+    return open_tables(disk->env, disk->path, false, disk->tables, error);
 }
 
 int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error)
@@ -91,10 +80,9 @@ int disk_open_backup(const char *path, struct disk **ret_disk, struct error *err
     struct disk *disk = MEM_NEW(struct disk);
     disk->lock_fd = -1;
     (void)snprintf(disk->path, sizeof(disk->path), "%s", path);
-    int status = open_read_only(disk);
-    if (status != 0) {
+    if (open_read_only(disk, error) != 0) {
         disk_close(disk);
-        return lmdb_error(path, status, "opening", error);
+        return -1;
     }
     *ret_disk = disk;
     return 0;

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "disk/salvage.h"
 #include "disk_internal.h"
 #include "os/file.h"
 
@@ -52,7 +53,8 @@ int lmdb_error(const char *state_path, int status, const char *doing, struct err
     return error_set(error, ERROR_IO, "%s %s: %s", doing, state_path, mdb_strerror(status));
 }
 
-int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struct error *error)
+int open_env(const char *path, uint64_t file_bytes_max, unsigned flags, MDB_env **ret_env,
+             struct error *error)
 {
     MDB_env *env = NULL;
     int status = mdb_env_create(&env);
@@ -65,7 +67,7 @@ int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struc
     /* MDB_NOTLS ties a reader slot to its transaction instead of its thread. Do not add
      * MDB_NOMEMINIT, which could write heap contents to disk. */
     if (status == 0)
-        status = mdb_env_open(env, path, MDB_NOSUBDIR | MDB_NOTLS, 0600);
+        status = mdb_env_open(env, path, MDB_NOSUBDIR | MDB_NOTLS | flags, 0600);
     if (status != 0) {
         mdb_env_close(env);
         return lmdb_error(path, status, "opening", error);
@@ -113,7 +115,7 @@ static int create_state(const char *directory, const char *path, struct error *e
     (void)unlink(draft_lock);
     MDB_env *env = NULL;
     MDB_dbi tables[DISK_TABLES_COUNT];
-    if (open_env(draft, DISK_FILE_BYTES_DEFAULT, &env, error) != 0)
+    if (open_env(draft, DISK_FILE_BYTES_DEFAULT, 0, &env, error) != 0)
         return -1;
     int result = open_tables(env, draft, true, tables, error);
     mdb_env_close(env);
@@ -152,10 +154,12 @@ static int open_state(struct disk *disk, const char *directory, struct error *er
     } else if (state_verify(disk->path, error) != 0) {
         return -1;
     }
-    if (open_env(disk->path, disk->file_bytes_max, &disk->env, error) != 0)
+    if (open_env(disk->path, disk->file_bytes_max, 0, &disk->env, error) != 0)
         return -1;
     if (open_tables(disk->env, disk->path, false, disk->tables, error) != 0)
         return -1;
+    if (disk_needs_repair(disk))
+        return record_corrupt(disk->path, "it was saved from a file that had lost records", error);
     reserve_keep(disk);
     return 0;
 }

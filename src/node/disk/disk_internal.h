@@ -19,6 +19,7 @@ struct disk {
     MDB_env *env;
     MDB_dbi tables[DISK_TABLES_COUNT];
     int lock_fd;
+    bool is_in_memory; /* A copy of the intact records of `path`. */
     uint64_t file_bytes_max;
     uint64_t reserve_bytes;    /* Bytes to keep preallocated beyond the used size; 0 until known. */
     uint64_t allocated_bytes;  /* Disk space is allocated up to this file offset. */
@@ -43,7 +44,23 @@ void reserve_keep(struct disk *disk);
 /* restore.c: applies `edit` to the state file `draft`, which must not be in use. */
 int state_edit(const char *draft, const struct disk_edit *edit, struct error *error);
 
-/* verify.c: reads and checks the whole file in a child process. */
+/* restore.c: installs a copy of `from` in the locked directory. `verb` names the old file. */
+int state_replace(const char *directory, struct disk *from, const struct disk_restore *restore,
+                  const char *verb, struct error *error);
+
+/* Defined in backup.c. */
+int copy_to(MDB_env *env, const char *part, struct error *error);
+int open_read_only(struct disk *disk, struct error *error);
+
+struct state_scan {
+    struct disk_batch *intact; /* Receives the intact records. May be NULL. */
+    /* Reports a loss, as `what` followed by a key that may itself be damaged. May be NULL. */
+    void (*lose)(void *context, enum disk_table table, const char *what, struct bytes key);
+    void *context;
+    const char *fault; /* Output: the first damage, which need not have lost a record. */
+};
+/* verify.c: both read the whole file. Only `state_verify` fails because of damage. */
+int state_scan(const char *state_path, struct state_scan *scan, struct error *error);
 int state_verify(const char *state_path, struct error *error);
 
 /* record.c: a record is an 8-byte little-endian XXH3 of table, key and value, followed by the
@@ -57,8 +74,8 @@ bool record_read(enum disk_table table, MDB_val key, MDB_val record, struct byte
 #define FORMAT_BYTES 4
 /* Returns the status of LMDB. */
 int format_write(MDB_txn *txn);
-/* Fails with ERROR_UNSUPPORTED for another format, or ERROR_CORRUPT for an invalid record. */
-int format_check(const char *state_path, MDB_val record, struct error *error);
+/* Fails with ERROR_UNSUPPORTED for another format. */
+int format_check(const char *state_path, uint32_t format, struct error *error);
 int record_corrupt(const char *state_path, const char *what, struct error *error);
 
 /* Defined in batch.c. */
@@ -76,7 +93,8 @@ const char *batch_error(const struct disk_batch *batch);
 /* Defined in disk.c and also used by restore.c. */
 int prepare_directory(const char *directory, struct error *error);
 int sync_directory(const char *directory, struct error *error);
-int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struct error *error);
+int open_env(const char *path, uint64_t file_bytes_max, unsigned flags, MDB_env **ret_env,
+             struct error *error);
 int open_tables(MDB_env *env, const char *path, bool create,
                 MDB_dbi tables[static DISK_TABLES_COUNT], struct error *error);
 

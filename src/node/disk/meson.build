@@ -9,6 +9,7 @@ disk_lib = static_library('disk', files(
     'record.c',
     'reserve.c',
     'restore.c',
+    'salvage.c',
     'verify.c',
   ),
   include_directories: disk_inc, dependencies: [base_dep, os_dep, lmdb_dep], c_args: gnu_source)

@@ -46,12 +46,8 @@ int format_write(MDB_txn *txn)
     return status != 0 ? status : mdb_put(txn, root, &key, &record, 0);
 }
 
-int format_check(const char *state_path, MDB_val record, struct error *error)
+int format_check(const char *state_path, uint32_t format, struct error *error)
 {
-    uint32_t format =
-        record.mv_size == FORMAT_BYTES ? (uint32_t)load_be(record.mv_data, FORMAT_BYTES) : 0;
-    if (format == 0)
-        return record_corrupt(state_path, "its format record is invalid", error);
     if (format > DISK_FORMAT)
         return error_set(error, ERROR_UNSUPPORTED,
                          "%s was written by a newer Shoal (format %u, this version supports %d). "
@@ -71,9 +67,8 @@ int record_corrupt(const char *state_path, const char *what, struct error *error
 {
     return error_set(
         error, ERROR_CORRUPT,
-        "%s is damaged (%s). Nothing was changed. If the cluster has other nodes, move only this "
-        "file away and start the agent with --join: it resynchronizes and recovers its volumes. "
-        "Otherwise run `shoal admin state restore`. Keep the rest of the directory, which holds "
+        "%s is damaged (%s). Nothing was changed. To recover a node's intact records, stop its "
+        "agent and run `shoal admin state repair`. Do not delete the data directory, which holds "
         "the volumes",
         state_path, what);
 }

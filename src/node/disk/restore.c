@@ -2,12 +2,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/sendfile.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "disk_internal.h"
-#include "os/file.h"
 
 struct paths {
     char state[PATH_BYTES_MAX + 16];
@@ -15,33 +12,6 @@ struct paths {
     char draft_lock[PATH_BYTES_MAX + 24];
     char before[PATH_BYTES_MAX + 48];
 };
-
-static int copy_file(const char *from, const char *to, struct error *error)
-{
-    int in = open(from, O_RDONLY | O_CLOEXEC), out = -1;
-    struct stat info;
-    int result = 0;
-    if (in < 0 || fstat(in, &info) != 0)
-        result = error_set_errno(error, errno, "cannot read the backup %s", from);
-    if (result == 0)
-        out = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (result == 0 && out < 0)
-        result = error_set_errno(error, errno, "cannot write %s", to);
-    for (off_t at = 0; result == 0 && at < info.st_size;) {
-        ssize_t copied = sendfile(out, in, &at, (size_t)(info.st_size - at));
-        if (copied < 0 && errno != EINTR)
-            result = error_set_errno(error, errno, "cannot write %s", to);
-        else if (copied == 0)
-            result = error_set(error, ERROR_IO,
-                               "the backup %s was truncated while it was being read", from);
-    }
-    if (result == 0 && fsync(out) != 0)
-        result = error_set_errno(error, errno, "cannot write %s", to);
-    if (out >= 0 && close(out) != 0 && result == 0)
-        result = error_set_errno(error, errno, "cannot write %s", to);
-    fd_close(in);
-    return result;
-}
 
 static int empty_tables(MDB_env *env, const MDB_dbi *tables, uint32_t emptied)
 {
@@ -62,7 +32,7 @@ int state_edit(const char *draft, const struct disk_edit *edit, struct error *er
 {
     struct disk disk = {.lock_fd = -1, .file_bytes_max = DISK_FILE_BYTES_DEFAULT};
     (void)snprintf(disk.path, sizeof(disk.path), "%s", draft);
-    if (open_env(draft, disk.file_bytes_max, &disk.env, error) != 0)
+    if (open_env(draft, disk.file_bytes_max, 0, &disk.env, error) != 0)
         return -1;
     int result = open_tables(disk.env, draft, false, disk.tables, error);
     if (result == 0) {
@@ -85,31 +55,30 @@ static int install_draft(const struct paths *paths, bool existed, struct error *
         return error_set_errno(error, errno, "cannot replace %s", paths->state);
     if (existed && rename(paths->draft, paths->before) != 0)
         return error_set_errno(
-            error, errno,
-            "the backup was restored, but the previous state could not be renamed to %s",
+            error, errno, "the state was replaced, but the previous one could not be renamed to %s",
             paths->before);
     return 0;
 }
 
-static int restore_locked(const char *directory, const struct disk_restore *restore,
-                          struct error *error)
+int state_replace(const char *directory, struct disk *from, const struct disk_restore *restore,
+                  const char *verb, struct error *error)
 {
     struct paths paths;
     (void)snprintf(paths.state, sizeof(paths.state), "%s/%s", directory, STATE_FILE);
     (void)snprintf(paths.draft, sizeof(paths.draft), "%s/%s.new", directory, STATE_FILE);
     (void)snprintf(paths.draft_lock, sizeof(paths.draft_lock), "%s-lock", paths.draft);
-    (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-restore", directory,
-                   STATE_FILE);
+    (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-%s", directory, STATE_FILE,
+                   verb);
     for (unsigned number = 2; access(paths.before, F_OK) == 0; number++)
-        (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-restore.%u", directory,
-                       STATE_FILE, number);
+        (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-%s.%u", directory,
+                       STATE_FILE, verb, number);
     bool existed = access(paths.state, F_OK) == 0;
     if (existed && !restore->force)
         return error_set(error, ERROR_EXISTS,
                          "%s already has a state; use --force to replace it and keep the old one "
                          "as %s",
                          directory, paths.before);
-    int result = copy_file(restore->file, paths.draft, error);
+    int result = copy_to(from->env, paths.draft, error);
     /* Edit the temporary copy before installing it, so that the unedited state is never in use. */
     if (result == 0)
         result = state_edit(paths.draft, &restore->edit, error);
@@ -123,16 +92,12 @@ static int restore_locked(const char *directory, const struct disk_restore *rest
 int disk_restore_backup(const char *directory, const struct disk_restore *restore,
                         struct error *error)
 {
-    if (access(restore->file, R_OK) != 0)
-        return error_set_errno(error, errno, "cannot read the backup %s", restore->file);
-    if (state_verify(restore->file, error) != 0)
-        return error_prefix(error, "the backup");
-    if (prepare_directory(directory, error) != 0)
+    struct disk *from = NULL;
+    if (disk_open_backup(restore->file, &from, error) != 0)
         return -1;
-    int lock_fd = directory_lock(directory, error);
-    if (lock_fd < 0)
-        return -1;
-    int result = restore_locked(directory, restore, error);
-    (void)close(lock_fd);
+    if (prepare_directory(directory, error) == 0)
+        from->lock_fd = directory_lock(directory, error);
+    int result = from->lock_fd < 0 ? -1 : state_replace(directory, from, restore, "restore", error);
+    disk_close(from);
     return result;
 }

@@ -1,205 +1,339 @@
-/* Verifies a state file before it is opened. LMDB trusts its memory-mapped pages, so a truncated
- * file causes SIGBUS, and a garbage page may cause SIGSEGV or an assertion failure. A child process
- * therefore reads everything first, and a crash becomes an error. It also checks each value's
- * checksum, the key order and the free list. */
+/* Reads a state file without LMDB, which trusts its pages and may crash on a damaged one. Checks
+ * the structure and each record's checksum, and continues after damage (docs/adr/0268). */
 #include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/big_endian.h"
+#include "base/bytes.h"
+#include "base/memory_auto.h"
+#include "base/minmax.h"
 #include "disk_internal.h"
 #include "os/file.h"
+#include "pages.h"
 
-/* A pseudo table number for LMDB's free list, which is database 0 and has no checksums. */
-#define FREE_LIST        DISK_TABLES_COUNT
-#define META_PAGES_COUNT 2
-#define EXIT_PAGES       3 /* The child's exit code for a failed LMDB assertion. */
+/* Pseudo table numbers for LMDB's own trees, which have no checksums. */
+#define FREE_LIST DISK_TABLES_COUNT
+#define CATALOG   (DISK_TABLES_COUNT + 1)
+/* Bounds the last page's distance from the end of the file, apart from free pages. */
+#define UNWRITTEN_PAGES_MAX 1024
 
 struct walk {
-    const char *path;
-    bool is_format_only;
-    size_t last_page;
-    MDB_txn *txn;
-    struct error *error;
+    struct state_scan *scan;
+    int fd;
+    size_t page_bytes, pages_count, free_count;
+    uint8_t *taken; /* A bit for each page that is free or was read. This bounds the work. */
+    struct lmdb_header header;
+    struct lmdb_tree trees[DISK_TABLES_COUNT];
+    uint32_t found_tables, format;
+    /* The current tree. */
+    int table;
+    size_t entries_count;
+    struct buf last_key;
+    bool follows_branch; /* `last_key` is a lower bound from a branch page. */
 };
 
-/* Checks a free list record, which is a count followed by page numbers. A page number that is out
- * of range would make the next write corrupt the file. */
-static bool is_free_list_sane(const struct walk *walk, MDB_val record)
+static bool fault(struct walk *walk, const char *what)
 {
-    const uint8_t *data = record.mv_data;
-    size_t words_count = record.mv_size / sizeof(size_t);
-    size_t pages_count = 0;
-    if (words_count == 0)
+    if (walk->scan->fault == NULL)
+        walk->scan->fault = what;
+    return false;
+}
+
+static void lose(struct walk *walk, int table, const char *what, struct bytes key)
+{
+    (void)fault(walk, "records are missing");
+    if (table < DISK_TABLES_COUNT && walk->scan->lose != NULL)
+        walk->scan->lose(walk->scan->context, (enum disk_table)table, what, key);
+}
+
+static bool read_at(const struct walk *walk, size_t offset, void *ret_data, size_t size_bytes)
+{
+    return pread(walk->fd, ret_data, size_bytes, (off_t)offset) == (ssize_t)size_bytes;
+}
+
+static bool take_page(struct walk *walk, size_t number)
+{
+    if (number > walk->header.last_page)
+        (void)fault(walk, "a page number is out of range");
+    if (number >= walk->pages_count)
         return false;
-    memcpy(&pages_count, data, sizeof(pages_count));
-    if (pages_count > words_count - 1)
-        return false;
-    for (size_t i = 1; i <= pages_count; i++) {
-        size_t page = 0;
-        memcpy(&page, data + i * sizeof(page), sizeof(page));
-        if (page < META_PAGES_COUNT || page > walk->last_page)
-            return false;
-    }
+    if (number < LMDB_HEADERS_COUNT || (walk->taken[number / 8] >> number % 8 & 1) != 0)
+        return fault(walk, "a page is used twice");
+    walk->taken[number / 8] |= (uint8_t)(1U << number % 8);
     return true;
 }
 
-static bool is_sane(const struct walk *walk, enum disk_table table, MDB_val key, MDB_val record)
+/* ---- Records */
+
+/* LMDB cannot find keys that are out of order. */
+static void check_order(struct walk *walk, struct bytes key, bool is_branch)
 {
+    struct buf *last = &walk->last_key;
+    uint8_t sortable[sizeof(size_t)];
+    if (walk->table == FREE_LIST && key.size_bytes == sizeof(size_t)) {
+        size_t commit = 0;
+        memcpy(&commit, key.data, sizeof(commit));
+        store_be(sortable, commit, sizeof(sortable));
+        key.data = sortable;
+    }
+    int order = memcmp(key.data, buf_text(last), min_u64(key.size_bytes, last->size_bytes));
+    if (order == 0)
+        order = (int)key.size_bytes - (int)last->size_bytes;
+    if (order < 0 || (order == 0 && !walk->follows_branch))
+        (void)fault(walk, "its records are out of order");
+    buf_clear(last);
+    buf_append(last, key.data, key.size_bytes);
+    walk->follows_branch = is_branch;
+}
+
+/* The record is a count, followed by page numbers in descending order. */
+static bool take_free_pages(struct walk *walk, struct bytes key, struct bytes record)
+{
+    size_t count = 0, number = 0, previous = SIZE_MAX;
+    if (key.size_bytes != sizeof(size_t) || record.size_bytes < sizeof(count))
+        return false;
+    memcpy(&count, record.data, sizeof(count));
+    if (count >= record.size_bytes / sizeof(count))
+        return false;
+    for (size_t i = 1; i <= count; i++, previous = number) {
+        memcpy(&number, record.data + i * sizeof(number), sizeof(number));
+        if (number >= previous)
+            return false;
+        (void)take_page(walk, number); /* A free page may never have been written. */
+    }
+    walk->free_count += count;
+    return true;
+}
+
+static bool take_catalog_entry(struct walk *walk, struct bytes key, struct bytes record)
+{
+    if (bytes_equal_string(key, FORMAT_KEY) && record.size_bytes == FORMAT_BYTES)
+        walk->format = (uint32_t)load_be(record.data, FORMAT_BYTES);
+    for (int table = 0; table < DISK_TABLES_COUNT; table++)
+        if (bytes_equal_string(key, disk_table_name((enum disk_table)table)) &&
+            record.size_bytes == sizeof(walk->trees[table])) {
+            memcpy(&walk->trees[table], record.data, record.size_bytes);
+            walk->found_tables |= 1U << table;
+        }
+    return true;
+}
+
+static bool take_record(struct walk *walk, struct bytes key, struct bytes record)
+{
+    const enum disk_table table = (enum disk_table)walk->table;
     struct bytes value;
-    return table == FREE_LIST ? is_free_list_sane(walk, record)
-                              : record_read(table, key, record, &value);
+    if (walk->table >= DISK_TABLES_COUNT)
+        return (walk->table == CATALOG ? take_catalog_entry : take_free_pages)(walk, key, record);
+    if (!record_read(table, lmdb_key(key.data, key.size_bytes),
+                     lmdb_key(record.data, record.size_bytes), &value))
+        return false;
+    if (walk->scan->intact != NULL)
+        disk_batch_put(walk->scan->intact, table, key, value);
+    return true;
 }
 
-/* Checks each record of a table or of the free list. */
-static int walk_table(const struct walk *walk, MDB_dbi dbi, enum disk_table table)
+/* Returns the value whose first page number is at the start of `rest`, or NULL. */
+static uint8_t *read_overflow(struct walk *walk, struct bytes rest, size_t size_bytes)
 {
-    MDB_cursor *cursor = NULL;
-    MDB_stat stat;
-    int status = mdb_stat(walk->txn, dbi, &stat);
-    if (status == 0)
-        status = mdb_cursor_open(walk->txn, dbi, &cursor);
-    if (status != 0)
-        return lmdb_error(walk->path, status, "verifying", walk->error);
-    size_t entries = 0;
-    MDB_val key;
-    MDB_val record;
-    MDB_val last = {0, NULL};
-    while ((status = mdb_cursor_get(cursor, &key, &record, entries == 0 ? MDB_FIRST : MDB_NEXT)) ==
-           0) {
-        if (!is_sane(walk, table, key, record))
-            return record_corrupt(walk->path, "a record failed verification", walk->error);
-        /* More entries than expected means that the pages form a cycle. */
-        if ((last.mv_data != NULL && mdb_cmp(walk->txn, dbi, &last, &key) >= 0) ||
-            ++entries > stat.ms_entries)
-            return record_corrupt(walk->path, "its records are out of order", walk->error);
-        last = key;
+    struct lmdb_page page;
+    size_t first = 0;
+    if (rest.size_bytes < sizeof(first) || size_bytes > 2 * DISK_VALUE_BYTES_MAX)
+        return NULL;
+    memcpy(&first, rest.data, sizeof(first));
+    if (!take_page(walk, first) || !read_at(walk, first * walk->page_bytes, &page, sizeof(page)))
+        return NULL;
+    if (page.number != first || page.type != LMDB_OVERFLOW ||
+        page.overflow_count * walk->page_bytes < sizeof(page) + size_bytes ||
+        page.overflow_count > walk->pages_count - first)
+        (void)fault(walk, "a page is torn");
+    else
+        for (size_t i = 1; i < page.overflow_count && take_page(walk, first + i); i++)
+            continue;
+    uint8_t *value = mem_alloc(size_bytes + 1, 1);
+    if (read_at(walk, first * walk->page_bytes + sizeof(page), value, size_bytes))
+        return value;
+    mem_free(value);
+    return NULL;
+}
+
+static void walk_record(struct walk *walk, const struct lmdb_node *node, struct bytes key,
+                        struct bytes rest)
+{
+    const size_t size_bytes = node->size_or_child;
+    const bool overflows = node->flags == LMDB_NODE_OVERFLOWS;
+    const bool is_tree = walk->table == CATALOG && !bytes_equal_string(key, FORMAT_KEY);
+    MEM_AUTO uint8_t *large = overflows ? read_overflow(walk, rest, size_bytes) : NULL;
+    if (!overflows && node->flags != (is_tree ? LMDB_NODE_IS_TREE : 0))
+        (void)fault(walk, "a page is torn");
+    walk->entries_count++;
+    if ((overflows ? large != NULL : size_bytes <= rest.size_bytes) &&
+        take_record(walk, key, (struct bytes){overflows ? large : rest.data, size_bytes})) {
+        check_order(walk, key, false);
+        return;
     }
-    mdb_cursor_close(cursor);
-    if (status != MDB_NOTFOUND || entries != stat.ms_entries)
-        return record_corrupt(walk->path, "records are missing", walk->error);
+    (void)fault(walk, "a record failed verification");
+    lose(walk, walk->table, "", key);
+}
+
+/* ---- Trees */
+
+/* Finds a node of a page, its key, and the rest of the page. */
+static bool find_node(struct bytes page, size_t index, struct lmdb_node *ret_node,
+                      struct bytes *ret_key, struct bytes *ret_rest)
+{
+    const uint16_t *offsets = (const void *)(page.data + sizeof(struct lmdb_page));
+    size_t at = offsets[index];
+    for (size_t i = 0; i < index; i++)
+        if (offsets[i] == at) /* It would be counted in place of a lost record. */
+            return false;
+    if (at + sizeof(*ret_node) > page.size_bytes)
+        return false;
+    memcpy(ret_node, page.data + at, sizeof(*ret_node));
+    at += sizeof(*ret_node);
+    if (ret_node->key_bytes > min_u64(DISK_KEY_BYTES_MAX, page.size_bytes - at))
+        return false;
+    *ret_key = (struct bytes){page.data + at, ret_node->key_bytes};
+    at += ret_node->key_bytes;
+    *ret_rest = (struct bytes){page.data + at, page.size_bytes - at};
+    return true;
+}
+
+static void lose_range(struct walk *walk)
+{
+    const struct bytes last = bytes_of_buf(&walk->last_key);
+    lose(walk, walk->table, last.size_bytes > 0 ? "unknown records near " : "the first records",
+         last);
+}
+
+static void walk_page(struct walk *walk, const struct lmdb_tree *tree, size_t number, size_t depth)
+{
+    MEM_AUTO struct lmdb_page *page = mem_alloc(walk->page_bytes, 1);
+    const struct bytes bytes = {(const uint8_t *)page, walk->page_bytes};
+    if (depth > LMDB_DEPTH_MAX || !take_page(walk, number) ||
+        !read_at(walk, number * bytes.size_bytes, page, bytes.size_bytes) ||
+        page->number != number || page->lower <= sizeof(*page) || page->lower > bytes.size_bytes) {
+        lose_range(walk);
+        return;
+    }
+    if (page->type != (depth == tree->depth ? LMDB_LEAF : LMDB_BRANCH) || page->lower % 2 != 0)
+        (void)fault(walk, "a page is torn");
+    size_t lowest = bytes.size_bytes;
+    for (size_t i = 0; i < (page->lower - sizeof(*page)) / sizeof(uint16_t); i++) {
+        struct lmdb_node node;
+        struct bytes key, rest;
+        if (!find_node(bytes, i, &node, &key, &rest)) {
+            lose_range(walk);
+            continue;
+        }
+        lowest = min_u64(lowest, (size_t)(key.data - bytes.data) - sizeof(node));
+        if ((page->type & LMDB_BRANCH) == 0) {
+            walk_record(walk, &node, key, rest);
+            continue;
+        }
+        if (i > 0) /* LMDB ignores the first key of a branch page. */
+            check_order(walk, key, true);
+        walk_page(walk, tree, node.size_or_child | (uint64_t)node.flags << 32, depth + 1);
+    }
+    if (page->upper > lowest || page->upper < page->lower)
+        (void)fault(walk, "a page is torn");
+}
+
+static void walk_tree(struct walk *walk, int table, const struct lmdb_tree *tree)
+{
+    char what[64];
+    walk->table = table;
+    walk->entries_count = 0;
+    buf_clear(&walk->last_key);
+    if ((tree->flags & ~MDB_NOSUBDIR) != (table == FREE_LIST ? MDB_INTEGERKEY : 0) ||
+        (tree->root == LMDB_NO_PAGE && tree->depth != 0))
+        (void)fault(walk, "a table's header is invalid");
+    if (tree->root != LMDB_NO_PAGE)
+        walk_page(walk, tree, tree->root, 1);
+    if (table == CATALOG || walk->entries_count == tree->entries_count)
+        return;
+    (void)snprintf(what, sizeof(what), "%zu records were found instead of %zu", walk->entries_count,
+                   tree->entries_count);
+    lose(walk, table, what, (struct bytes){NULL, 0});
+}
+
+/* ---- The file */
+
+static bool read_header(const struct walk *walk, size_t number, struct lmdb_header *ret_header)
+{
+    return read_at(walk, number * walk->page_bytes, ret_header, sizeof(*ret_header)) &&
+           ret_header->page.type == LMDB_HEADER && ret_header->magic == LMDB_MAGIC &&
+           ret_header->version == 1 && ret_header->free_list.page_bytes == walk->page_bytes;
+}
+
+/* Finds the page size, and returns the number of valid headers. The latest comes first. */
+static size_t read_headers(struct walk *walk, struct lmdb_header ret_headers[static 2])
+{
+    for (walk->page_bytes = LMDB_PAGE_BYTES_MIN; walk->page_bytes <= LMDB_PAGE_BYTES_MAX;
+         walk->page_bytes *= 2) {
+        struct lmdb_header found[LMDB_HEADERS_COUNT];
+        size_t count = read_header(walk, 0, &found[0]);
+        count += read_header(walk, 1, &found[count]);
+        const size_t latest = count == 2 && found[1].commit > found[0].commit;
+        for (size_t i = 0; i < count; i++)
+            ret_headers[i] = found[i ^ latest];
+        if (count > 0)
+            return count;
+    }
     return 0;
 }
 
-static int walk_tables(const struct walk *walk)
+/* Reads the catalog of the latest commit that has one. Returns false if a later one may exist. */
+static bool walk_catalog(struct walk *walk, size_t file_bytes)
 {
-    MDB_dbi dbi = 0;
-    MDB_val key = lmdb_key(FORMAT_KEY, sizeof(FORMAT_KEY) - 1);
-    MDB_val record;
-    int status = mdb_dbi_open(walk->txn, NULL, 0, &dbi);
-    if (status == 0)
-        status = mdb_get(walk->txn, dbi, &key, &record);
-    if (status != 0)
-        return record_corrupt(walk->path, "it has no format record", walk->error);
-    if (format_check(walk->path, record, walk->error) != 0)
-        return -1;
-    if (walk->is_format_only)
-        return 0;
-    if (walk_table(walk, 0, FREE_LIST) != 0)
-        return -1;
-    for (int table = 0; table < DISK_TABLES_COUNT; table++) {
-        status = mdb_dbi_open(walk->txn, disk_table_name((enum disk_table)table), 0, &dbi);
-        if (status != 0)
-            return record_corrupt(walk->path, "a table is missing", walk->error);
-        if (walk_table(walk, dbi, (enum disk_table)table) != 0)
-            return -1;
+    struct lmdb_header headers[LMDB_HEADERS_COUNT];
+    const size_t count = read_headers(walk, headers);
+    size_t tried = 0;
+    walk->pages_count = file_bytes / walk->page_bytes;
+    walk->taken = mem_alloc(walk->pages_count / 8 + 1, 1);
+    for (; tried < count && walk->found_tables == 0; tried++) {
+        walk->header = headers[tried];
+        memset(walk->taken, 0, walk->pages_count / 8 + 1);
+        walk_tree(walk, FREE_LIST, &walk->header.free_list);
+        walk_tree(walk, CATALOG, &walk->header.catalog);
     }
-    return 0;
+    if (walk->header.last_page > walk->pages_count + walk->free_count + UNWRITTEN_PAGES_MAX)
+        (void)fault(walk, "it is truncated");
+    return (count == 2 && tried == 1 && headers[0].commit == headers[1].commit + 1) ||
+           fault(walk, "its header is invalid");
 }
 
-/* Handles an LMDB assertion. The default handler would print to stderr. */
-static void on_lmdb_assert(MDB_env *env, const char *what)
+int state_scan(const char *state_path, struct state_scan *scan, struct error *error)
 {
-    (void)env;
-    (void)what;
-    _exit(EXIT_PAGES);
-}
-
-static int walk_file(const char *state_path, bool is_format_only, struct error *error)
-{
-    struct walk walk = {.path = state_path, .is_format_only = is_format_only, .error = error};
     struct stat info;
-    if (stat(state_path, &info) != 0)
+    fd_auto_t fd = open(state_path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &info) != 0)
         return error_set_errno(error, errno, "cannot read %s", state_path);
-    /* LMDB treats an empty file as new, but here it means that the contents were lost. */
-    if (info.st_size == 0)
-        return record_corrupt(state_path, "it is empty", error);
-    MDB_env *env = NULL;
-    int status = mdb_env_create(&env);
-    if (status == 0)
-        status = mdb_env_set_maxdbs(env, DISK_TABLES_COUNT + 1);
-    if (status == 0)
-        status = mdb_env_set_assert(env, on_lmdb_assert);
-    if (status == 0)
-        status = mdb_env_open(env, state_path, MDB_RDONLY | MDB_NOLOCK | MDB_NOSUBDIR, 0600);
-    if (status == 0)
-        status = mdb_txn_begin(env, NULL, MDB_RDONLY, &walk.txn);
-    MDB_envinfo env_info;
-    if (status == 0)
-        status = mdb_env_info(env, &env_info);
-    if (status != 0)
-        return lmdb_error(state_path, status, "opening", error);
-    walk.last_page = env_info.me_last_pgno;
-    return walk_tables(&walk);
-}
-
-/* Runs the verification and exits, without any cleanup. */
-static _Noreturn void child(const char *state_path, bool is_format_only, int report_fd)
-{
-    static const int fatal[] = {SIGBUS, SIGSEGV, SIGABRT, SIGFPE, SIGILL};
-    for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++)
-        (void)signal(fatal[i], SIG_DFL);
-    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
-    struct error error = ERROR_INIT;
-    (void)walk_file(state_path, is_format_only, &error);
-    ssize_t written = write(report_fd, &error, sizeof(error));
-    _exit(written == (ssize_t)sizeof(error) ? 0 : 1);
-}
-
-static int verify_in_child(const char *state_path, bool is_format_only, struct error *error)
-{
-    int fds[2];
-    if (pipe2(fds, O_CLOEXEC) != 0)
-        return error_set_errno(error, errno, "cannot verify %s", state_path);
-    pid_t pid = fork();
-    if (pid < 0) {
-        (void)error_set_errno(error, errno, "cannot verify %s", state_path);
-        (void)close(fds[0]);
-        (void)close(fds[1]);
-        return -1;
+    struct walk walk = {.scan = scan, .fd = fd, .last_key = BUF_INIT};
+    const bool is_latest = walk_catalog(&walk, (size_t)info.st_size);
+    const int result = walk.format != 0 ? format_check(state_path, walk.format, error) : 0;
+    if (walk.format == 0)
+        (void)fault(&walk, "it has no format record");
+    for (int table = 0; table < DISK_TABLES_COUNT && result == 0; table++) {
+        const bool is_found = (walk.found_tables >> table & 1) != 0;
+        if (!is_found || !is_latest)
+            lose(&walk, table, is_found ? "possibly the latest changes" : "all records",
+                 (struct bytes){NULL, 0});
+        if (is_found)
+            walk_tree(&walk, table, &walk.trees[table]);
     }
-    if (pid == 0)
-        child(state_path, is_format_only, fds[1]);
-    (void)close(fds[1]);
-    struct error report = ERROR_INIT;
-    bool reported = (size_t)fd_read_full(fds[0], &report, sizeof(report)) == sizeof(report);
-    (void)close(fds[0]);
-    int status = 0;
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        continue;
-    if (!reported) {
-        char what[96] = "its pages are inconsistent";
-        if (WIFSIGNALED(status))
-            (void)snprintf(what, sizeof(what), "reading it crashed with signal %d, %s",
-                           WTERMSIG(status), sigdescr_np(WTERMSIG(status)));
-        else if (WEXITSTATUS(status) != EXIT_PAGES)
-            return error_set(error, ERROR_INTERNAL, "cannot verify %s", state_path);
-        return record_corrupt(state_path, what, error);
-    }
-    if (report.code == ERROR_NONE)
-        return 0;
-    *error = report;
-    return -1;
+    buf_fini(&walk.last_key);
+    mem_free(walk.taken);
+    return result;
 }
 
 int state_verify(const char *state_path, struct error *error)
 {
-    return verify_in_child(state_path, false, error);
+    struct state_scan scan = {.fault = NULL};
+    if (state_scan(state_path, &scan, error) != 0)
+        return -1;
+    return scan.fault != NULL ? record_corrupt(state_path, scan.fault, error) : 0;
 }
 
 int disk_check_format(const char *directory, struct error *error)
@@ -208,7 +342,7 @@ int disk_check_format(const char *directory, struct error *error)
     struct error found = ERROR_INIT;
     (void)snprintf(path, sizeof(path), "%s/%s", directory, STATE_FILE);
     /* Without the lock, a file that is being written can seem damaged. */
-    if (verify_in_child(path, true, &found) == 0 || found.code != ERROR_UNSUPPORTED)
+    if (state_verify(path, &found) == 0 || found.code != ERROR_UNSUPPORTED)
         return 0;
     *error = found;
     return -1;

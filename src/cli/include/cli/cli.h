@@ -52,6 +52,8 @@ struct cli_program {
     /* Implements `shoal admin state restore`; see agent/backup.h. */
     int (*restore_offline)(const char *data_dir, const char *file, bool force, bool *new_identity,
                            struct buf *ret_unopened, struct error *error);
+    int (*repair_offline)(const char *data_dir, bool accepts_loss, struct buf *ret_report,
+                          struct error *error);
     int (*backup_each_object)(const char *file, const char *data_dir,
                               void (*visit)(void *context, const char *key,
                                             const uint8_t uid[static 16], wall_ms_t created_wall_ms,

@@ -10,8 +10,8 @@
 
 #include "base/bytes.h"
 #include "core_internal.h"
+#include "shoal/durability.h"
 
-#define PENDING_KEY EFFECT_META_PREFIX "unsynchronized"
 /* How long a join may take before it is reported as a problem. */
 #define REPORT_AFTER_MS 2000
 /* How long a node keeps to one source, and how long a reply shows that a peer is reachable. It
@@ -25,7 +25,7 @@ static void persist_pending(struct core *core)
 {
     static const uint8_t yes[] = {1};
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
-                    bytes_of_string(PENDING_KEY),
+                    bytes_of_string(CORE_UNSYNCHRONIZED_KEY),
                     (struct bytes){yes, core->bootstrap.pending ? sizeof(yes) : 0});
 }
 
@@ -33,8 +33,7 @@ void bootstrap_restore(struct core *core, enum effect_table table, struct bytes 
 {
     if (table != EFFECT_TABLE_META && table != EFFECT_TABLE_KEYS)
         core->bootstrap.has_state = true;
-    if (table == EFFECT_TABLE_META && key.size_bytes == strlen(PENDING_KEY) &&
-        memcmp(key.data, PENDING_KEY, key.size_bytes) == 0)
+    if (table == EFFECT_TABLE_META && bytes_equal_string(key, CORE_UNSYNCHRONIZED_KEY))
         core->bootstrap.pending = true;
 }
 

@@ -3,6 +3,7 @@
 #include <lmdb.h>
 
 #include "base/prng.h"
+#include "disk/salvage.h"
 #include "disk_fixture.h"
 
 #define RECORDS_COUNT 300
@@ -28,6 +29,7 @@ static void make_state(void)
             record_of(i, key, value);
             put_text(batch, DISK_OBJECTS, key, value);
         }
+        put_text(batch, DISK_META, "last", round == 2 ? "1" : "0");
         disk_batch_put(batch, DISK_HISTORY, text_bytes("large"),
                        (struct bytes){large, sizeof(large)});
         ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
@@ -61,7 +63,7 @@ static void must_be_corrupt(const char *what)
     ck_assert_msg(disk == NULL, "%s opened", what);
     ck_assert_msg(fixture_error.code == ERROR_CORRUPT, "%s: %s", what, fixture_error.message);
     ck_assert_ptr_nonnull(strstr(fixture_error.message, "state.mdb is damaged ("));
-    ck_assert_ptr_nonnull(strstr(fixture_error.message, "--join"));
+    ck_assert_ptr_nonnull(strstr(fixture_error.message, "shoal admin state repair"));
 }
 
 START_TEST(a_truncated_file)
@@ -93,6 +95,73 @@ START_TEST(a_file_of_another_format)
 }
 END_TEST
 
+/* What was rejected must be recovered in full, or with a list of losses. */
+static void must_be_salvaged(size_t offset)
+{
+    struct disk *disk = NULL;
+    buf_auto_t lines = BUF_INIT;
+    ck_assert_msg(disk_salvage(fixture_path("state.mdb"), NULL, &disk, &fixture_error) == 0,
+                  "offset %zu: %s", offset, fixture_error.message);
+    ck_assert_msg((disk_losses(disk, &lines) & 1U << DISK_OBJECTS) != 0 ||
+                      (is_as_it_was(disk) && has(disk, DISK_META, "last", "1")) ||
+                      (is_as_it_was(disk) && strstr(buf_text(&lines), "meta: ") != NULL),
+                  "offset %zu", offset);
+    disk_close(disk);
+}
+
+/* Flips bits in the headers, and at both ends of the other pages, where their structure is. */
+START_TEST(a_flipped_bit_in_the_structure)
+{
+    make_state();
+    const size_t size_bytes = state_bytes();
+    int fd = open(fixture_path("state.mdb"), O_RDWR | O_CLOEXEC);
+    for (size_t at = 0; at < size_bytes; at++) {
+        uint8_t saved = 0;
+        if (at < 2 * PAGE_BYTES ? at % PAGE_BYTES >= 152
+                                : (at + 40) % PAGE_BYTES >= 64 || at % 5 != 0)
+            continue;
+        ck_assert_int_eq(pread(fd, &saved, 1, (off_t)at), 1);
+        ck_assert_int_eq(pwrite(fd, &(uint8_t){(uint8_t)(saved ^ 1 << at % 7)}, 1, (off_t)at), 1);
+        struct disk *disk = fixture_try_open(0);
+        if (disk != NULL)
+            ck_assert_msg(is_as_it_was(disk) && has(disk, DISK_META, "last", "1"), "offset %zu",
+                          at);
+        else if (fixture_error.code != ERROR_UNSUPPORTED) /* The bit was in the format's number. */
+            must_be_salvaged(at);
+        disk_close(disk);
+        ck_assert_int_eq(pwrite(fd, &saved, 1, (off_t)at), 1);
+    }
+    (void)close(fd);
+}
+END_TEST
+
+/* Splits, merges, reused overflow pages and long free lists must not look like damage. */
+START_TEST(whatever_lmdb_writes_is_accepted)
+{
+    static uint8_t value[100000];
+    struct prng prng;
+    prng_seed(&prng, (uint64_t)_i);
+    for (int round = 0; round < 60; round++) {
+        struct disk *disk = fixture_open();
+        struct disk_batch *batch = disk_batch_new();
+        for (uint64_t left = prng_next(&prng) % (round % 3 == 0 ? 3000 : 30); left > 0; left--) {
+            char key[DISK_KEY_BYTES_MAX + 1];
+            const int id = (int)(prng_next(&prng) % 1000);
+            const size_t size_bytes = prng_next(&prng) % (id % 20 == 0 ? sizeof(value) : 2500);
+            (void)snprintf(key, sizeof(key), "%-*d", id % DISK_KEY_BYTES_MAX + 1, id);
+            if (prng_next(&prng) % 10 < (round % 4 == 3 ? 10U : 3U))
+                disk_batch_delete(batch, DISK_OBJECTS, text_bytes(key));
+            else
+                disk_batch_put(batch, DISK_OBJECTS, text_bytes(key),
+                               (struct bytes){value, size_bytes});
+        }
+        ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
+        disk_batch_free(batch);
+        disk_close(disk);
+    }
+}
+END_TEST
+
 /* Overwrites each page in turn with noise or zeros, as a torn write or a bad sector would. */
 START_TEST(a_page_of_noise_anywhere)
 {
@@ -113,6 +182,7 @@ START_TEST(a_page_of_noise_anywhere)
         if (disk == NULL) {
             ck_assert_msg(fixture_error.code == ERROR_CORRUPT, "page %zu: %s", page,
                           fixture_error.message);
+            must_be_salvaged(page * PAGE_BYTES);
             rejected_count++;
         } else {
             ck_assert_msg(is_as_it_was(disk), "page %zu", page); /* The page was free. */
@@ -208,6 +278,8 @@ int main(void)
     tcase_add_test(cases, a_truncated_file);
     tcase_add_test(cases, a_file_of_another_format);
     tcase_add_test(cases, a_page_of_noise_anywhere);
+    tcase_add_test(cases, a_flipped_bit_in_the_structure);
+    tcase_add_loop_test(cases, whatever_lmdb_writes_is_accepted, 0, 3);
     tcase_add_test(cases, one_changed_byte_of_a_value);
     tcase_add_test(cases, a_newer_or_missing_format);
     tcase_add_test(cases, an_interrupted_first_start);

@@ -50,8 +50,8 @@ struct disk;
  */
 int disk_check_format(const char *directory, struct error *error);
 
-/* Locks the directory, verifies the whole file and opens it. Verification runs in a child process,
- * so that a torn page cannot crash the agent. Fails with ERROR_EXISTS if another process holds the
+/* Locks the directory, verifies the whole file and opens it.
+ * Fails with ERROR_EXISTS if another process holds the
  * lock, ERROR_CORRUPT if the file is damaged or not a Shoal state, and ERROR_UNSUPPORTED if it has
  * another format. */
 int disk_open(const struct disk_config *config, struct disk **ret_disk, struct error *error);
@@ -106,7 +106,7 @@ struct disk_usage {
 };
 void disk_usage(struct disk *disk, struct disk_usage *ret_usage);
 
-/* Verifies a backup, and opens its DISK_META and DISK_OBJECTS read-only,
+/* Verifies a backup, and opens it read-only,
  * without locking. Fails with ERROR_NOT_FOUND, or with ERROR_CORRUPT or ERROR_UNSUPPORTED like
  * `disk_open`. */
 int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error);

@@ -1,0 +1,161 @@
+/* Damages each type of record in each way, on a single node and on one with peers. */
+#include <fcntl.h>
+
+#include "../node/disk/disk_fixture.h"
+#include "agent/backup.h"
+#include "disk/salvage.h"
+#include "model/kind.h"
+#include "os/file.h"
+#include "shoal/durability.h"
+
+#define PAGE_BYTES 4096
+
+enum damage { IN_VALUE, IN_KEY, IN_SIZE, IN_PAGE, DAMAGES_COUNT };
+
+static struct record {
+    enum disk_table table;
+    char key[128], value[16];
+} records[MODEL_KINDS_COUNT + 32];
+static int records_count;
+
+static void add(enum disk_table table, const char *prefix, const char *name)
+{
+    struct record *record = &records[records_count];
+    record->table = table;
+    (void)snprintf(record->key, sizeof(record->key), "%s%s", prefix, name);
+    (void)snprintf(record->value, sizeof(record->value), "<%d>", records_count++);
+}
+
+static void list_records(void)
+{
+    static const char *const meta[] = {"node-seed", "generation", "cluster-id", "core/deleted/1"};
+    static const char *const others[] = {"bans.shoal.dev", "accesses.shoal.dev", "status",
+                                         "custom:a"};
+    for (int i = 0; i < 4; i++) {
+        add(DISK_META, meta[i], "");
+        add(DISK_OBJECTS, others[i], "//b");
+    }
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
+        add(DISK_OBJECTS, model_kind_info((enum model_kind)kind)->plural, "/shop/a");
+    add(DISK_HISTORY, "status", "//b");
+    for (int table = 0; table < DISK_TABLES_COUNT; table++)
+        if (table != DISK_HISTORY)
+            add((enum disk_table)table, "any", "");
+}
+
+static struct bytes history_key(const struct record *record)
+{
+    return (struct bytes){(const uint8_t *)record->key, strlen(record->key) + 17};
+}
+
+static void write_file(const char *name, const void *data, size_t size_bytes)
+{
+    fd_auto_t fd = open(fixture_path(name), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    ck_assert_int_eq(fd_write_all(fd, data, size_bytes), 0);
+}
+
+static void create_damaged(const struct record *hit, enum damage damage)
+{
+    buf_auto_t file = BUF_INIT;
+    (void)unlink(fixture_path("state.mdb"));
+    struct disk *disk = fixture_open();
+    struct disk_batch *batch = disk_batch_new();
+    for (const struct record *record = records; record < records + records_count; record++) {
+        put_text(batch, record->table, record->key, record->value);
+        if (record->table == DISK_OBJECTS)
+            disk_batch_put(batch, DISK_HISTORY, history_key(record), text_bytes("earlier"));
+    }
+    ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
+    disk_batch_free(batch);
+    disk_close(disk);
+    ck_assert_int_eq(file_read_optional(fixture_path("state.mdb"), 1 << 20, &file, &fixture_error),
+                     0);
+    /* A page split can leave a second copy. The checksum precedes the value. */
+    const size_t back[] = {[IN_VALUE] = 0, [IN_KEY] = 9, [IN_SIZE] = 16 + strlen(hit->key)};
+    for (size_t at = PAGE_BYTES; at + strlen(hit->value) <= file.size_bytes; at++) {
+        if (file.data[at] != '<' || memcmp(file.data + at, hit->value, strlen(hit->value)) != 0)
+            continue;
+        if (damage == IN_PAGE)
+            memset(file.data + at - at % PAGE_BYTES, 0, PAGE_BYTES);
+        else
+            file.data[at - back[damage]] ^= 1;
+    }
+    write_file("state.mdb", file.data, file.size_bytes);
+}
+
+static int repair(bool accepts_loss, const char *expected)
+{
+    buf_auto_t report = BUF_INIT;
+    const int result = repair_offline(fixture_directory, accepts_loss, &report, &fixture_error);
+    ck_assert_msg(strstr(buf_text(&report), expected) != NULL, "%s%s", buf_text(&report),
+                  fixture_error.message);
+    return result;
+}
+
+static void check_repaired(const struct record *hit, enum damage damage, bool has_peers)
+{
+    const bool is_new = has_peers || hit->table == DISK_REGISTERS ||
+                        (hit->table == DISK_META && damage == IN_PAGE) ||
+                        strcmp(hit->key, "node-seed") == 0 || strcmp(hit->key, "generation") == 0;
+    buf_auto_t value = BUF_INIT;
+    struct disk *disk = fixture_open();
+    ck_assert(has(disk, hit->table, hit->key, NULL));
+    ck_assert(has(disk, DISK_META, "node-seed", NULL) == is_new);
+    ck_assert_uint_eq(disk_count(disk, DISK_REGISTERS), !is_new);
+    ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, NULL) == !has_peers);
+    for (const struct record *record = records; record < records + records_count; record++) {
+        if (record->table != DISK_OBJECTS)
+            continue;
+        const bool is_kept = has(disk, DISK_OBJECTS, record->key, record->value);
+        const bool has_history =
+            disk_get(disk, DISK_HISTORY, history_key(record), &value, &fixture_error) == 0;
+        if (!is_kept && record != hit && (damage != IN_PAGE || hit->table != DISK_OBJECTS))
+            ck_abort_msg("%s is lost", record->key);
+        if (has_history != is_kept && hit->table != DISK_HISTORY)
+            ck_abort_msg("the history of %s is wrong", record->key);
+    }
+    disk_close(disk);
+}
+
+START_TEST(no_record_is_skipped_silently)
+{
+    const struct record *hit = &records[_i / 2];
+    const bool has_peers = _i % 2 == 1;
+    write_file("peers", "id\n10.0.0.2\n", has_peers ? 12 : 3);
+    for (enum damage damage = 0; damage < DAMAGES_COUNT; damage++) {
+        const char *named = damage == IN_VALUE ? hit->key : disk_table_name(hit->table);
+        create_damaged(hit, damage);
+        if (!has_peers)
+            ck_assert(repair(false, named) < 0 && fixture_error.code == ERROR_CONFLICT);
+        ck_assert_ptr_null(fixture_try_open(0));
+        ck_assert_int_eq(repair(!has_peers, named), 0);
+        check_repaired(hit, damage, has_peers);
+    }
+}
+END_TEST
+
+START_TEST(a_saved_copy_remembers_its_losses)
+{
+    char saved[128];
+    (void)snprintf(saved, sizeof(saved), "%s", fixture_path("saved"));
+    create_damaged(&records[1], IN_VALUE);
+    ck_assert_int_eq(backup_offline(fixture_directory, saved, false, &fixture_error), 1);
+    ck_assert_int_eq(rename(saved, fixture_path("state.mdb")), 0);
+    ck_assert_ptr_null(fixture_try_open(0));
+    ck_assert_int_eq(repair(false, records[1].key), -1);
+    ck_assert_int_eq(repair(true, records[1].key), 0);
+    ck_assert_int_eq(repair(true, "is not damaged"), 0);
+    struct disk *disk = fixture_open();
+    ck_assert(repair(true, "") < 0 && fixture_error.code == ERROR_EXISTS);
+    disk_close(disk);
+}
+END_TEST
+
+int main(void)
+{
+    TCase *cases = tcase_create("repair");
+    list_records();
+    tcase_add_loop_test(cases, no_record_is_skipped_silently, 0, 2 * records_count);
+    tcase_add_test(cases, a_saved_copy_remembers_its_losses);
+    return fixture_run(cases, "agent/state_repair");
+}
