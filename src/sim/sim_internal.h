@@ -244,7 +244,8 @@ struct sim {
     bool quiet; /* Faults and writes have stopped. */
     struct sim_durability *durability;
     struct stats *stats;
-    bool no_seeds; /* Agents start without seeds. */
+    bool no_seeds;          /* Agents start without seeds. */
+    uint32_t address_shift; /* Node N has the first address of node N + `address_shift`. */
     uint32_t updates_left;
     uint64_t updated_ms; /* Time of the last update. */
     struct sim_workload workloads[SIM_WORKLOADS_MAX];
@@ -303,6 +304,7 @@ void sim_release(struct bytes bytes);
 
 /* ---- cluster/network.c */
 struct address sim_address(uint32_t node);
+struct address sim_current_address(const struct sim *sim, uint32_t node);
 /* Returns the ID of the key with which a running node seals packets; 0 if it has no key ring. */
 uint8_t sim_sealing_key(const struct sim_node *node);
 bool sim_has_key(const struct sim_node *node, uint8_t key_id);

@@ -9,6 +9,7 @@
 #define RETRY_MS        1000u
 #define RETRY_MAX_MS    5000u
 #define HEAL_DEAD_COUNT 2
+#define SEARCH_PAUSE_MS 500u
 /* Number of join attempts at one-second intervals. Later, seeds are retried as rarely as dead
  * members. */
 #define SEED_EAGER_TRIES 10u
@@ -45,6 +46,44 @@ static bool is_superseded(struct member_table *table, uint32_t slot)
     const struct wire_member *live = &roster_at(&table->roster, other)->record->value;
     return live->generation > old->generation && live->address.port == old->address.port &&
            memcmp(live->address.ip, old->address.ip, sizeof(old->address.ip)) == 0;
+}
+
+/* Returns true if this node or a member that is alive has the address. */
+static bool has_live_member(struct member_table *table, const struct address *address)
+{
+    size_t count = 0;
+    const size_t at = roster_find_address(&table->roster, address, &count);
+    for (size_t i = at; i < at + count; i++)
+        if (roster_at(&table->roster, table->roster.by_address.items[i])->status == MEMBER_ALIVE)
+            return true;
+    return false;
+}
+
+/* Sends this node's record to whichever member has the address. That takes a stream, because a
+ * datagram is sealed for one node. */
+static void greet_address(struct member_table *table, const struct address *address,
+                          struct member_output *output)
+{
+    if (address->port == 0 || has_live_member(table, address))
+        return;
+    struct buf *buf = send_begin(table);
+    send_put_self(table, buf);
+    send_message(table, 0, address, MEMBER_VIA_STREAM, buf, false, output);
+    table->search_due_ms = table->now_ms + SEARCH_PAUSE_MS;
+}
+
+/* Another member may now have the address of one that does not respond, which in turn may have a
+ * former address of this node. */
+static void search_moved(struct member_table *table, const struct inquiry *inquiry,
+                         struct member_output *output)
+{
+    const struct address last = record_address(roster_at(&table->roster, inquiry->slot)->record);
+    if (table->now_ms < table->search_due_ms)
+        return;
+    if (inquiry->refused_count == 0)
+        greet_address(table, &last, output);
+    greet_address(table, &table->former_addresses[0], output);
+    greet_address(table, &table->former_addresses[1], output);
 }
 
 static void contact_failed(struct member_table *table, struct inquiry *inquiry,
@@ -111,6 +150,7 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
         inquiry_due(table, inquiry, table->now_ms + 2 * inquiry->timeout_ms);
         return;
     case CONTACT_VERDICT:
+        search_moved(table, inquiry, output);
         contact_failed(table, inquiry, output);
         return;
     }
@@ -123,17 +163,9 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
  * ID 0, because a seed's ID may have changed. */
 static void try_seeds(struct member_table *table, struct member_output *output)
 {
-    struct address own = record_address(roster_at(&table->roster, table->roster.self)->record);
-    for (size_t i = 0; i < table->seeds_count; i++) {
-        size_t count = 0;
-        size_t at = roster_find_address(&table->roster, &table->seeds[i], &count);
-        bool live = address_equal(&table->seeds[i], &own);
-        for (size_t j = at; j < at + count && !live; j++)
-            live = roster_at(&table->roster, table->roster.by_address.items[j])->status ==
-                   MEMBER_ALIVE;
-        if (!live)
+    for (size_t i = 0; i < table->seeds_count; i++)
+        if (!has_live_member(table, &table->seeds[i]))
             exchange_start(table, 0, &table->seeds[i], output);
-    }
 }
 
 /* Retries the seeds for as long as this node is alone. */

@@ -197,7 +197,10 @@ enum member_verdict self_duplicate(struct member_table *table, const struct addr
     struct address own_address =
         record_address(roster_at(&table->roster, table->roster.self)->record);
     uint64_t generation = 0;
-    if (address_equal(from_address, &own_address))
+    /* A seed or a former address may be another address of this host. */
+    if (address_equal(from_address, &own_address) ||
+        (message->type == WIRE_MESSAGE_MEMBER && message->as.member.generation == own->generation &&
+         wire_address_equal(&message->as.member.address, &own->address)))
         return MEMBER_REJECTED;
     if (message->type == WIRE_MESSAGE_PING)
         generation = message->as.ping.generation;
@@ -287,6 +290,16 @@ void member_announce_restart(struct member_table *table, struct instant now,
     send_farewell(table, output);
 }
 
+void self_note_move(struct member_table *table, const struct wire_address *from,
+                    const struct wire_address *to)
+{
+    if (wire_address_equal(from, to))
+        return;
+    table->former_addresses[1] = table->former_addresses[0];
+    table->former_addresses[0].port = from->port;
+    memcpy(table->former_addresses[0].ip, from->ip, sizeof(from->ip));
+}
+
 void member_update_self(struct member_table *table, struct instant now,
                         const struct wire_member *record, struct member_output *output)
 {
@@ -298,6 +311,7 @@ void member_update_self(struct member_table *table, struct instant now,
     value.incarnation = own->incarnation;
     value.status = own->status;
     ASSERT(record_is_valid(&value));
+    self_note_move(table, &own->address, &value.address);
     if (!table->started) {
         self_replace(table, &value);
         return;

@@ -62,6 +62,7 @@ void member_restore(struct member_table *table, const struct wire_member *record
         return;
     if (record->node == member_self(table)) {
         struct wire_member own = *self_value(table);
+        self_note_move(table, &record->address, &own.address);
         if (record->generation < own.generation || record->generation == UINT64_MAX)
             return;
         own.generation = record->generation + 1;

@@ -149,6 +149,10 @@ struct member_table {
 
     struct address seeds[MEMBER_SEEDS_MAX];
     size_t seeds_count;
+    /* This node's last addresses, newest first. A port of 0 marks an unused entry. There are two,
+     * because a node that boots before its network has 127.0.0.1 in between. */
+    struct address former_addresses[2];
+    protocol_ms_t search_due_ms; /* The earliest time for the next search for moved members. */
     protocol_ms_t seed_due_ms;
     uint32_t seed_tries_count;
     protocol_ms_t heal_due_ms;
@@ -305,6 +309,8 @@ void self_replace(struct member_table *table, const struct wire_member *value);
 enum member_verdict self_duplicate(struct member_table *table, const struct address *from_address,
                                    const struct wire_message *message,
                                    struct member_output *output);
+void self_note_move(struct member_table *table, const struct wire_address *from,
+                    const struct wire_address *to);
 void self_run(struct member_table *table, struct member_output *output);
 
 /* ---- push_pull.c */

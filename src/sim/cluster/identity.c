@@ -66,7 +66,7 @@ static struct wire_label labels[][2] = {LABELS("a"), LABELS("b"), LABELS("c")};
 void node_configure(struct sim *sim, struct sim_node *node, char name[static 16],
                     struct core_config *config)
 {
-    struct address address = sim_address(node->index);
+    struct address address = sim_current_address(sim, node->index);
     (void)snprintf(name, 16, "m%u", node->index);
     config->self.node = node->node_id;
     config->self.public_key =

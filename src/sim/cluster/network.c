@@ -24,17 +24,32 @@ struct address sim_address(uint32_t node)
     return address;
 }
 
+struct address sim_current_address(const struct sim *sim, uint32_t node)
+{
+    return sim_address((node + sim->address_shift) % sim->options.nodes);
+}
+
+/* After a shift, a packet may reach a node that lacks the key for which it was sealed. */
+static bool is_misdirected(const struct sim *sim, uint32_t to, const struct effect *effect)
+{
+    return sim->address_shift != 0 && effect->node != 0 && effect->node != sim->nodes[to].node_id;
+}
+
 static uint32_t node_at(const struct sim *sim, const struct address *address)
 {
     uint32_t index =
         (uint32_t)address->ip[13] << 16 | (uint32_t)address->ip[14] << 8 | address->ip[15];
     ASSERT(index < sim->options.nodes);
-    return index;
+    return (index + sim->options.nodes - sim->address_shift % sim->options.nodes) %
+           sim->options.nodes;
 }
 
 struct sim_node *sim_node_of(const struct sim *sim, const struct core_member *member)
 {
     struct address address;
+    for (uint32_t i = 0; sim->address_shift != 0 && i < sim->options.nodes; i++)
+        if (sim->nodes[i].node_id == member->record->node)
+            return &sim->nodes[i];
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
     return &sim->nodes[node_at(sim, &address)];
 }
@@ -69,7 +84,7 @@ static struct sim_event event_to(const struct sim *sim, enum sim_event_kind kind
                               .to = to,
                               .at_ms = node_time_ms(sim, &sim->nodes[from]) + in_ms,
                               .incarnation = sim->nodes[to].incarnation,
-                              .address = sim_address(from)};
+                              .address = sim_current_address(sim, from)};
 }
 
 static struct bytes payload_of(const struct sim_node *node, struct bytes payload)
@@ -131,6 +146,8 @@ void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effe
         }
         return;
     }
+    if (is_misdirected(sim, to, effect))
+        return;
     const uint8_t key_id = key_of(&sim->nodes[from], effect);
     for (int i = 0; i <= (int)twice && sim_has_key(&sim->nodes[to], key_id); i++) {
         struct sim_event event = event_to(sim, SIM_DATAGRAM, from, to, latency_ms(sim));
@@ -147,7 +164,8 @@ void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect
     sim->result->stream_bytes += effect->payload.size_bytes;
     bool both = sim_reaches(sim, from, to) && sim_reaches(sim, to, from);
     const uint8_t key_id = key_of(&sim->nodes[from], effect);
-    if (both && sim->nodes[to].core != NULL && sim_has_key(&sim->nodes[to], key_id)) {
+    if (both && sim->nodes[to].core != NULL && sim_has_key(&sim->nodes[to], key_id) &&
+        !is_misdirected(sim, to, effect)) {
         struct sim_event event = event_to(sim, SIM_STREAM, from, to, 1 + latency_ms(sim));
         event.key_id = key_id;
         event.payload = payload_of(&sim->nodes[from], effect->payload);

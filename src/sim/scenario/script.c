@@ -325,6 +325,7 @@ static const struct {
     {"absences", SCRIPT_ABSENCES, read_absences},
     {"turnover", SCRIPT_TURNOVER, read_turnover},
     {"no-seeds", SCRIPT_NO_SEEDS, read_nothing},
+    {"shift-addresses", SCRIPT_SHIFT_ADDRESSES, read_nothing},
     {"run", SCRIPT_RUN, read_run},
     {"await", SCRIPT_AWAIT, read_await},
     {"updates", SCRIPT_UPDATES, read_updates},

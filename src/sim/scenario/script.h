@@ -25,6 +25,7 @@ enum script_verb {
     SCRIPT_ABSENCES, /* `count` is the number of rounds. */
     SCRIPT_TURNOVER, /* `count` is the number of rounds. */
     SCRIPT_NO_SEEDS,
+    SCRIPT_SHIFT_ADDRESSES,
     SCRIPT_RUN,     /* Uses `ms`. */
     SCRIPT_AWAIT,   /* Uses `condition`, `sets[0]`, `ms` and `median_ms`. */
     SCRIPT_UPDATES, /* Writes `count` updates of `number` bytes, one every `ms`. */

@@ -377,6 +377,9 @@ static uint32_t act(struct player *player, uint32_t at)
     case SCRIPT_TURNOVER:
         turnover_run(sim, statement->count);
         break;
+    case SCRIPT_SHIFT_ADDRESSES:
+        sim->address_shift++;
+        break;
     case SCRIPT_NO_SEEDS:
         sim->no_seeds = true;
         break;

@@ -55,6 +55,20 @@ START_TEST(test_restart_before_detection_is_seen_by_all_within_a_second)
 }
 END_TEST
 
+START_TEST(test_a_node_that_reaches_itself_at_another_address_is_no_clone)
+{
+    struct cluster *cluster = cluster_of_joined(2, 1);
+    struct member_table *table = cluster->hosts[0].table;
+    const struct wire_member record = cluster_record(cluster, 0);
+    const struct wire_message echo = record_message(&record);
+    const struct address other = {.ip = {[10] = 0xff, 0xff, 203, 0, 113, 1}, .port = 40000};
+    (void)member_receive(table, cluster_instant(cluster), record.node, &other, MEMBER_VIA_STREAM,
+                         &echo, &cluster->hosts[0].output);
+    ck_assert(!member_is_displaced(table));
+    cluster_free(cluster);
+}
+END_TEST
+
 /* Fails without the age comparison in accuse_receive(). */
 START_TEST(test_stale_accusation_changes_nothing_and_its_author_is_corrected)
 {
@@ -558,6 +572,7 @@ int main(void)
     Suite *suite = suite_create("core/membership/identity");
     TCase *tcase = tcase_create("edge cases");
     tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, test_a_node_that_reaches_itself_at_another_address_is_no_clone);
     tcase_add_test(tcase, test_restart_before_detection_is_seen_by_all_within_a_second);
     tcase_add_test(tcase, test_stale_accusation_changes_nothing_and_its_author_is_corrected);
     tcase_add_test(tcase, test_dead_at_10_over_dead_at_1_then_late_alive_at_2);
