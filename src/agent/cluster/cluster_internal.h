@@ -15,6 +15,8 @@ struct cluster {
     json_t *labels; /* What users set on this Node, and the labels of its GPUs; or NULL. */
     /* Identity check in progress; NULL once the node may use its key. */
     struct identity_run *identity_run;
+    /* The check's own ID. A query to this node's former address can arrive after the check. */
+    uint64_t temporary_id;
 };
 
 #endif

@@ -33,7 +33,6 @@
 struct identity_run {
     struct agent *agent;
     struct net *net;
-    uint64_t temporary_id;
     struct effects effects;
     uv_timer_t timer;
 };
@@ -139,7 +138,7 @@ static int begin(struct agent *agent, struct error *error)
                                            .address = agent->advertise,
                                            .signer = seal_signer(&agent->identity)};
     seal_random_identity(&temporary);
-    run->temporary_id = temporary.id;
+    agent->cluster->temporary_id = temporary.id;
     int result = net_open_joiner(agent->loop, &agent->keys->cluster, &temporary, &callbacks,
                                  &run->net, error);
     seal_identity_fini(&temporary);
@@ -174,7 +173,7 @@ static struct identity_result await_result(struct agent *agent)
 bool identity_admits_stream(struct agent *agent, uint64_t from_id)
 {
     struct identity_run *run = agent->cluster->identity_run;
-    if (run != NULL && from_id == run->temporary_id)
+    if (from_id == agent->cluster->temporary_id)
         return false;
     if (run != NULL)
         agent->identity_caller = from_id;
