@@ -26,6 +26,7 @@ enum agent_work {
     WORK_DNS_ADDRESS,   /* The pod subnet has changed, and with it the DNS server's address. */
     WORK_API_ADDRESSES, /* The host's addresses may differ from those in the API's certificate. */
     WORK_API_PORT,      /* The API port's listeners or certificate are out of date. */
+    WORK_CREDENTIALS,   /* The time has jumped, so tokens and certificates may be invalid. */
     WORK_API_DEADLINE,  /* `api_deadline` may have changed. */
     WORK_COUNT
 };

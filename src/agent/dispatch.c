@@ -121,6 +121,14 @@ static void on_node(struct agent *agent, enum effect_table table)
     floating_changed(agent);
 }
 
+static void renew_credentials(struct agent *agent)
+{
+    (void)api_port_update_trust(agent);
+    api_port_reconcile(agent);
+    configs_refresh(agent);
+    ingress_proxy_keys_changed(agent);
+}
+
 static void execute_effect(struct agent *agent, const struct effect *effect)
 {
     switch (effect->kind) {
@@ -152,10 +160,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         acme_calls_start(agent, effect);
         return;
     case EFFECT_KEYS:
-        (void)api_port_update_trust(agent);
-        api_port_reconcile(agent);
-        configs_refresh(agent);
-        ingress_proxy_keys_changed(agent);
+        renew_credentials(agent);
         return;
     case EFFECT_NOTIFY:
         if (effect->table == EFFECT_TABLE_OBJECT)
@@ -176,6 +181,7 @@ static void (*const work_functions[WORK_COUNT])(struct agent *agent) = {
     [WORK_DNS_ADDRESS] = ingress_proxy_update_listeners,
     [WORK_API_ADDRESSES] = api_port_host_changed,
     [WORK_API_PORT] = api_port_reconcile,
+    [WORK_CREDENTIALS] = renew_credentials,
     [WORK_API_DEADLINE] = listeners_serve,
 };
 

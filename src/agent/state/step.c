@@ -2,6 +2,7 @@
 
 #include <malloc.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent_internal.h"
@@ -37,6 +38,7 @@ struct stepper {
     /* Bytes of events and responses processed since the heap was last trimmed. */
     size_t passed_bytes;
     boot_ms_t heap_trimmed_boot_ms;
+    int64_t timer_base_ms; /* The time minus the clock of the loop's timers; 0 at first. */
 };
 
 struct deferred *agent_defer(struct agent *agent, enum event_kind kind)
@@ -310,6 +312,15 @@ void agent_failure(struct agent *agent, const char *reason, const char *what,
     agent_problem(agent, reason, PROBLEM_ERROR, buf_text(&message));
 }
 
+/* The timers that renew credentials notice neither a clock step nor a suspended host. */
+static void detect_time_jump(struct agent *agent, int64_t wall_ms)
+{
+    const int64_t jump_min_ms = 5000, before_ms = agent->stepper->timer_base_ms;
+    agent->stepper->timer_base_ms = wall_ms - (int64_t)(uv_hrtime() / 1000000);
+    if (before_ms != 0 && llabs(agent->stepper->timer_base_ms - before_ms) >= jump_min_ms)
+        agent_due(agent, WORK_CREDENTIALS);
+}
+
 static void step_once(struct agent *agent, const struct event *event)
 {
     struct effects effects;
@@ -322,6 +333,7 @@ static void step_once(struct agent *agent, const struct event *event)
     core_step(agent->core, now, &input, &agent->stepper->effects);
     core_clocks(agent->core, &clocks);
     agent_set_clock_base(clocks.is_checked ? clocks.base_ms : 0);
+    detect_time_jump(agent, clocks.base_ms + (int64_t)now.boot_ms);
     /* Executing an effect never calls `core_step`, so the list cannot change during this loop. */
     effects = agent->stepper->effects;
     for (size_t i = 0; i < effects.count; i++)

@@ -202,8 +202,8 @@ void core_clocks(const struct core *core, struct core_clocks *ret_clocks)
     *ret_clocks = core->clocks;
     ret_clocks->ahead_ms = clock->ahead_ms;
     ret_clocks->base_ms = clock->base_ms;
-    ret_clocks->is_checked = clock->trust != CLOCK_TRUST_NONE &&
-                             (clock->overridden || member_live_count(core->members) > 1);
+    ret_clocks->is_checked = clock->overridden || (clock->trust != CLOCK_TRUST_NONE &&
+                                                   member_live_count(core->members) > 1);
     ret_clocks->rejects_writes = clock->unverified;
     ret_clocks->peers_count = (uint32_t)clock->samples_count;
 }
