@@ -18,9 +18,11 @@
 #include "jobs.h"
 #include "keys/pod_vault.h"
 #include "model/pod/qos.h"
+#include "network/dns_port.h"
 #include "network/network_watch.h"
 #include "network/pod_network.h"
 #include "network/podnet.h"
+#include "network/services.h"
 #include "pipelines/step_files.h"
 #include "pods/configs.h"
 #include "pods/csi_volumes.h"
@@ -107,7 +109,10 @@ static void on_memory_pressure(void *user, bool is_active)
 
 static void on_ingress_proxy(void *user, const char *problem)
 {
-    ingress_proxy_serving(user, problem);
+    struct agent *agent = user;
+    if (podnet_follow_dns_port(agent->podnet))
+        services_reinstall(agent);
+    ingress_proxy_serving(agent, problem);
 }
 
 static void on_unusable(void *user, const struct error *error)

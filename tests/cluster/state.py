@@ -26,7 +26,7 @@ DIRECTORIES = ["/etc", "/etc/shoal", "/run", "/tmp", "/var/lib", "/var/lib/shoal
 # What the test scripts leave on purpose, and the directories of the agent's sockets.
 IGNORED_FILES = re.compile(r"/run/(.*\.pid|mount|shoal)|/var/lib/kubelet|/tmp/kube")
 # An agent creates these links, routes, tables and its DNS listener on demand, and keeps them.
-IGNORED_NETWORK = re.compile(r"shoal0( |$|-services|-forwarding)|proto 83 |^port 53$")
+IGNORED_NETWORK = re.compile(r"shoal0( |$|-services|-forwarding)|proto 83 |^port 553$")
 
 
 def run(*command, stdin=""):

@@ -22,6 +22,7 @@
 #include "model/decode/ingress.h"
 #include "model/encoding/json_slice.h"
 #include "model/validation/name.h"
+#include "network/dns_port.h"
 #include "network/podnet.h"
 #include "network/services.h"
 #include "podspec/pod_table.h"
@@ -591,6 +592,7 @@ void ingress_proxy_update_listeners(struct agent *agent)
 {
     table_cache_mark(agent->ingress_proxy->mirror, DNS_SERVICE_OBJECT); /* It has the address. */
     const struct runtime_ingress_proxy served = {.dns_ip = dns_ip_of(agent),
+                                                 .dns_port = PODNET_DNS_SERVER_PORT,
                                                  .http_port = agent->ingress_proxy->ports[0],
                                                  .https_port = agent->ingress_proxy->ports[1]};
     runtime_serve_ingress_proxy(agent->runtime, &served);

@@ -58,9 +58,10 @@ static void report_local(const struct self_test *test)
     if (keeps_failing(test, NET_LOCAL_DNS_SERVER))
         agent_problem(test->agent, reason, PROBLEM_ERROR,
                       "the DNS server does not respond; see the agent's log, and look for another "
-                      "program on port 53 with `ss -lnp sport = 53`");
+                      "program on port 553 with `ss -lnp sport = 553`");
     else if (keeps_failing(test, NET_LOCAL_DNS))
-        report_blocked(test, reason, "a firewall blocks the pods' DNS (port 53)", FIREWALL_TO_NODE);
+        report_blocked(test, reason, "a firewall blocks the pods' DNS (port 553)",
+                       FIREWALL_TO_NODE);
     else if (keeps_failing(test, NET_LOCAL_DNS_SERVICE))
         agent_problem(test->agent, reason, PROBLEM_ERROR,
                       "pods reach DNS, but not through its Service; look for another program's "

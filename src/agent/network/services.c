@@ -15,6 +15,7 @@
 #include "host_info.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/address_pool.h"
+#include "network/dns_port.h"
 #include "network/holding.h"
 #include "network_internal.h"
 #include "on_demand.h"
@@ -203,6 +204,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
         {service->cluster_ip, service->cluster_ip != 0 && !is_covered ? spec->ports[port].port : 0,
          spec->internal_local},
         {0, service->node_ports[port], spec->external_local},
+        {INADDR_LOOPBACK, spec->restricts_sources ? 0 : service->node_ports[port], false},
         {service->floating_ip, floats ? spec->ports[port].port : service->balancer_ports[port],
          spec->external_local},
     };
@@ -213,6 +215,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
         *frontend = (struct podnet_frontend){.ip = places[i].ip,
                                              .protocol = protocol_of(spec->ports[port].protocol),
                                              .port = places[i].port,
+                                             .masqueraded = places[i].ip == INADDR_LOOPBACK,
                                              .held = held,
                                              .sticky = spec->client_affinity,
                                              .sticky_timeout_s = spec->affinity_timeout_s};
@@ -257,7 +260,8 @@ static void put_loopback(struct service_feed *feed, const struct service *servic
                                                protocol_of(service->spec->ports[i].protocol),
                                            .port = service->balancer_ports[i]};
         put_backends(feed, service, i, SELECT_LOCAL_READY, &frontend);
-        if (frontend.port != 0 && frontend.backends_count > 0 && !frontend.masqueraded)
+        if (frontend.port != 0 && frontend.port != service->node_ports[i] &&
+            frontend.backends_count > 0 && !frontend.masqueraded)
             owner->frontends[owner->frontends_count++] = frontend;
     }
 }
@@ -313,7 +317,7 @@ static bool visit(void *context, const struct service *service)
     struct service_feed *feed = context;
     size_t ports_count = service->spec != NULL ? service->spec->ports_count : 0;
     struct podnet_owner *owner =
-        add_owner(feed, service->namespace_name, service->name, 4 * ports_count + 1);
+        add_owner(feed, service->namespace_name, service->name, 5 * ports_count + 1);
     if (service->spec != NULL && service->spec->all_ports && service->cluster_ip != 0)
         put_all_ports(feed, service, owner);
     for (size_t i = 0; i < ports_count; i++)
@@ -394,7 +398,7 @@ static void put_dns_frontends(struct service_feed *feed, const struct services *
         *frontend = (struct podnet_frontend){.ip = model_dns_service_ip(services_range(services)),
                                              .protocol = protocols[i],
                                              .port = DNS_PORT};
-        put_single_backend(feed, ip, DNS_PORT, frontend);
+        put_single_backend(feed, ip, podnet_dns_port(feed->agent->podnet), frontend);
     }
 }
 

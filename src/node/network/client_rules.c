@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include <arpa/inet.h>
+#include <linux/netfilter_ipv4.h>
 
 #include "nft.h"
 #include "podnet_internal.h"
@@ -226,4 +227,60 @@ void podnet_put_sources(struct nft *nft, const struct frontend *frontend, bool a
         key.prefix_bits = frontend->sources[i].prefix_bits;
         put(nft, sources_set.name, &(struct nft_element){.key = &key, .key_bytes = sizeof(key)});
     }
+}
+
+/* ---- Clients on 127.0.0.1 */
+
+/* Lets the host reach any backend through a masqueraded frontend on 127.0.0.1. The kernel routes
+ * that address only over interfaces with route_localnet, which would open the host's private ports
+ * to its neighbors whenever the rules are missing (CVE-2020-8558). So these packets carry the
+ * gateway's address while they are routed. Conntrack and the client see only 127.0.0.1. Each rule
+ * also requires that the connection's original destination is such a frontend:
+ *
+ *   chain loopback-output { type filter hook output priority mangle;   # before DNAT
+ *       ip daddr 127.0.0.1 ip saddr 127.0.0.1 ip saddr set 10.1.2.1 }
+ *   chain loopback-prerouting { type filter hook prerouting priority filter;   # a reply, after NAT
+ *       iifname != "lo" ip daddr 127.0.0.1 ip daddr set 10.1.2.1 }
+ *   chain loopback-input { type filter hook input priority srcnat + 1;
+ *       ip saddr 127.0.0.1 ip daddr 10.1.2.1 ip daddr set 127.0.0.1
+ *       ip daddr 127.0.0.1 ip saddr 10.1.2.1 ip saddr set 127.0.0.1 }   # without backends */
+
+static void begin_hook_rule(struct nft *nft, const char *chain, uint32_t hook, int32_t priority)
+{
+    nft_chain(nft, &(struct nft_chain){
+                       .name = chain, .type = "filter", .hook = hook, .priority = priority});
+    nft_rule_begin(nft, chain);
+}
+
+/* Ends a rule. */
+static void replace_address(struct nft *nft, const char *set, enum nft_end which, uint32_t from,
+                            uint32_t to)
+{
+    nft_match_address(nft, which, from, 32, true);
+    nft_load_original_address(nft, 0);
+    nft_load_protocol(nft, 1);
+    nft_load_original_port(nft, 2);
+    nft_match_set(nft, set, 0, true);
+    nft_write_address(nft, which, to);
+    nft_rule_end(nft);
+}
+
+void podnet_put_loopback_rules(const struct podnet *podnet, struct nft *nft, const char *set)
+{
+    const uint32_t gateway = podnet_gateway_ip(podnet);
+    begin_hook_rule(nft, "loopback-output", NF_INET_LOCAL_OUT, NF_IP_PRI_MANGLE);
+    nft_match_address(nft, NFT_DESTINATION, INADDR_LOOPBACK, 32, true);
+    replace_address(nft, set, NFT_SOURCE, INADDR_LOOPBACK, gateway);
+
+    begin_hook_rule(nft, "loopback-prerouting", NF_INET_PRE_ROUTING, NF_IP_PRI_FILTER);
+    nft_match_other_input(nft, "lo");
+    replace_address(nft, set, NFT_DESTINATION, INADDR_LOOPBACK, gateway);
+
+    begin_hook_rule(nft, "loopback-input", NF_INET_LOCAL_IN, NF_IP_PRI_NAT_SRC + 1);
+    nft_match_address(nft, NFT_SOURCE, INADDR_LOOPBACK, 32, true);
+    replace_address(nft, set, NFT_DESTINATION, gateway, INADDR_LOOPBACK);
+
+    nft_rule_begin(nft, "loopback-input");
+    nft_match_address(nft, NFT_DESTINATION, INADDR_LOOPBACK, 32, true);
+    replace_address(nft, set, NFT_SOURCE, gateway, INADDR_LOOPBACK);
 }

@@ -36,6 +36,8 @@
 /* A closed connection counts as active for this long, and a silent one for that long. */
 #define CLOSED_S_MAX 15
 #define SILENT_S_MAX 3600
+/* A server that never closes its end must not keep its workload awake. */
+#define HALF_CLOSED_S_MAX 60
 /* While data is unacknowledged, the kernel lowers the timeout of a connection to this. */
 #define UNACKNOWLEDGED_S 300
 #define DESTINATIONS_MAX 65536
@@ -298,7 +300,7 @@ void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *
 
 struct active_flows {
     /* Each packet resets the timeout of its connection to one of these, which reveals its age. */
-    uint64_t established_s, time_wait_s;
+    uint64_t established_s, time_wait_s, close_wait_s;
     destination_filter *is_wanted;
     void *context;
     struct active_destination *items; /* Sorted. */
@@ -327,6 +329,8 @@ static bool is_active_flow(const struct active_flows *flows, struct nlmsghdr *he
     const uint64_t left_s = ntohl(nla_get_u32(timeout));
     if (nla_get_u8(state) == TCP_CONNTRACK_ESTABLISHED)
         return left_s <= UNACKNOWLEDGED_S || left_s + SILENT_S_MAX >= flows->established_s;
+    if (nla_get_u8(state) == TCP_CONNTRACK_CLOSE_WAIT)
+        return left_s + HALF_CLOSED_S_MAX >= flows->close_wait_s;
     return nla_get_u8(state) != TCP_CONNTRACK_TIME_WAIT ||
            left_s + CLOSED_S_MAX >= flows->time_wait_s;
 }
@@ -360,6 +364,8 @@ int podnet_active_destinations(destination_filter *is_wanted, void *context,
     struct active_flows flows = {.is_wanted = is_wanted, .context = context};
     if (read_timeout("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established",
                      &flows.established_s, error) < 0 ||
+        read_timeout("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait",
+                     &flows.close_wait_s, error) < 0 ||
         read_timeout("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_time_wait",
                      &flows.time_wait_s, error) < 0)
         return -1;

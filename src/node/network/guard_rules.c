@@ -14,7 +14,7 @@
  *       iifname "sh*" jump own-ports
  *       ct status dnat jump own-ports
  *       ip daddr 10.1.2.1 jump own-ports   # pods of other nodes
- *       ip daddr 10.1.2.1 th dport 53 jump dns-clients }
+ *       ip daddr 10.1.2.1 th dport 553 jump dns-clients }
  *   chain dns-clients { ct mark set ct mark | 0x1000
  *       iifname { "sh*", "lo" } return; ip saddr { @pods, @nodes } return; drop }
  *   chain own-ports { th dport { 7600, 7601, 7602 } drop }
@@ -164,7 +164,7 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
     for (size_t i = 0; i < sizeof(protocols) / sizeof(protocols[0]); i++) {
         nft_rule_begin(nft, "guard-input");
         nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
-        nft_match_port(nft, protocols[i], PODNET_DNS_PORT);
+        nft_match_port(nft, protocols[i], podnet->dns_port);
         end_rule(nft, NFT_JUMP, "dns-clients");
     }
     nft_rule_begin(nft, "dns-clients");

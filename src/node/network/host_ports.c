@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory_auto.h"
+#include "network/dns_port.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
@@ -218,4 +219,32 @@ void podnet_unpublish(struct podnet *podnet, uint32_t ip)
     (void)podnet_commit_elements(podnet, &nft, &ignored);
     for (size_t i = 0; i < udp_ports_count; i++)
         podnet_forget_flows(podnet, udp_ports[i]);
+}
+
+/* Both ports count as held while the gateway does not exist. */
+uint16_t podnet_find_dns_port(const struct podnet *podnet)
+{
+    const uint32_t gateway = podnet_gateway_ip(podnet);
+    return !podnet_is_port_held_at(gateway, IPPROTO_TCP, PODNET_DNS_SERVER_PORT) &&
+                   podnet_is_port_held_at(gateway, IPPROTO_TCP, PODNET_DNS_PORT)
+               ? PODNET_DNS_PORT
+               : PODNET_DNS_SERVER_PORT;
+}
+
+uint16_t podnet_dns_port(const struct podnet *podnet)
+{
+    return podnet->dns_port;
+}
+
+bool podnet_follow_dns_port(struct podnet *podnet)
+{
+    const uint16_t port = podnet_find_dns_port(podnet);
+    if (port == podnet->dns_port)
+        return false;
+    pthread_mutex_lock(&podnet->lock);
+    podnet->dns_port = port;
+    if (podnet->synced) /* After a failure, the agent's self-test reports that DNS is down. */
+        (void)podnet_write_rules(podnet, &ERROR_INIT);
+    pthread_mutex_unlock(&podnet->lock);
+    return true;
 }

@@ -189,6 +189,9 @@ void nft_update(struct nft *nft, const char *set, uint32_t reg, uint32_t timeout
 /* Lowers the maximum segment size of a TCP SYN to what the routes to both ends carry. */
 void nft_clamp_mss(struct nft *nft);
 
+/* Overwrites an address of this packet only, without NAT. `ip` is in host byte order. */
+void nft_write_address(struct nft *nft, enum nft_end which, uint32_t ip);
+
 /* Counts the packets that reach this point in the rule. */
 void nft_count(struct nft *nft, const char *counter);
 

@@ -446,6 +446,22 @@ void nft_clamp_mss(struct nft *nft)
     end(nft, expression);
 }
 
+void nft_write_address(struct nft *nft, enum nft_end which, uint32_t ip)
+{
+    nft_load_value(nft, &(uint32_t){htobe32(ip)}, sizeof(ip), REG_SCRATCH);
+    struct expression expression = begin(nft, "payload");
+    nft_put_u32(nft->message, NFTA_PAYLOAD_SREG, register_number(REG_SCRATCH));
+    nft_put_u32(nft->message, NFTA_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
+    nft_put_u32(nft->message, NFTA_PAYLOAD_OFFSET,
+                which == NFT_SOURCE ? offsetof(struct iphdr, saddr)
+                                    : offsetof(struct iphdr, daddr));
+    nft_put_u32(nft->message, NFTA_PAYLOAD_LEN, sizeof(ip));
+    nft_put_u32(nft->message, NFTA_PAYLOAD_CSUM_TYPE, NFT_PAYLOAD_CSUM_INET);
+    nft_put_u32(nft->message, NFTA_PAYLOAD_CSUM_OFFSET, offsetof(struct iphdr, check));
+    nft_put_u32(nft->message, NFTA_PAYLOAD_CSUM_FLAGS, NFT_PAYLOAD_L4CSUM_PSEUDOHDR);
+    end(nft, expression);
+}
+
 void nft_reject(struct nft *nft, bool tcp)
 {
     const uint8_t port_unreachable = 3; /* ICMP code from RFC 792. */

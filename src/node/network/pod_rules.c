@@ -2,6 +2,7 @@
  * list ruleset` syntax, with the pod subnet 10.1.2.0/24:
  *
  *   chain published {   # host ports
+ *       ip daddr 10.1.2.1 th dport 53 dnat to 10.1.2.1:553   # network/dns_port.h
  *       fib daddr type local dnat ip to meta l4proto . th dport map @ports
  *       fib daddr type local dnat ip to ip daddr . meta l4proto . th dport map @address_ports }
  *   chain prerouting { type nat hook prerouting priority dstnat; jump published }
@@ -91,6 +92,20 @@ static const struct nft_chain chains[] = {
 };
 
 /* ---- Rules */
+
+void podnet_redirect_dns(struct nft *nft, const char *chain, uint32_t gateway, uint16_t port)
+{
+    static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
+    for (size_t i = 0; i < sizeof(protocols); i++) {
+        nft_rule_begin(nft, chain);
+        nft_match_address(nft, NFT_DESTINATION, gateway, 32, true);
+        nft_match_port(nft, protocols[i], PODNET_DNS_PORT);
+        nft_load_value(nft, &(uint32_t){htonl(gateway)}, sizeof(uint32_t), 0);
+        nft_load_value(nft, &(uint16_t){htons(port)}, sizeof(uint16_t), 1);
+        nft_translate_destination(nft, 0, 1);
+        nft_rule_end(nft);
+    }
+}
 
 static void put_published(struct nft *nft)
 {
@@ -402,6 +417,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     begin_table(&nft, podnet->name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(&nft, &chains[i]);
+    podnet_redirect_dns(&nft, "published", podnet_gateway_ip(podnet), podnet->dns_port);
     put_published(&nft);
     put_postrouting(podnet, &nft);
     put_mss_clamp(&nft);
@@ -410,6 +426,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     put_elements(podnet, &nft);
     int result = podnet_commit(podnet, &nft, error);
     remove_backup_table(podnet, name);
+    podnet_configure_conntrack();
     /* The batch defines everything that its rules use, so "not found" means that a kernel module is
      * missing. */
     if (result < 0 && error->code == ERROR_NOT_FOUND)

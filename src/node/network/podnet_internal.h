@@ -138,7 +138,8 @@ struct podnet {
     bool gateway_dirty, rules_dirty;
     char overlap[PODNET_OVERLAP_BYTES_MAX]; /* The conflicting host route; "" if none. */
     bool overlap_dirty;
-    bool unsupported; /* The kernel lacks nf_tables. */
+    uint16_t dns_port; /* See podnet_dns_port(). */
+    bool unsupported;  /* The kernel lacks nf_tables. */
     /* The host's settings before any agent changed them. */
     bool forwarding_was_off, redirects_were_off;
     bool bridges_dirty; /* A bridge may have become an uplink, or stopped being one. */
@@ -194,6 +195,8 @@ struct podnet_route {
 int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, struct error *error);
 
 /* ---- sysctl.c */
+/* Call once rules have loaded nf_conntrack. */
+void podnet_configure_conntrack(void);
 /* Writes /proc/sys/net/FAMILY/conf/INTERFACE/NAME in the calling thread's namespace. */
 int podnet_sysctl(const char *family, const char *interface, const char *name, const char *value,
                   struct error *error);
@@ -274,6 +277,10 @@ void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTEN
 bool podnet_is_frontends_table(const struct podnet *podnet, const char *table);
 /* Returns true if a node-wide frontend on `port` applies to host address `ip`. */
 bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16_t port);
+/* `set` has the masqueraded frontends. */
+void podnet_put_loopback_rules(const struct podnet *podnet, struct nft *nft, const char *set);
+void podnet_redirect_dns(struct nft *nft, const char *chain, uint32_t gateway, uint16_t port);
+uint16_t podnet_find_dns_port(const struct podnet *podnet);
 /* Rewrites the whole table atomically. */
 int podnet_write_frontends(struct podnet *podnet, struct error *error);
 int podnet_remove_frontends(struct podnet *podnet, struct error *error);

@@ -306,7 +306,8 @@ static int route_changes(struct podnet *podnet, const struct change *changes, si
 bool podnet_is_loopback_backend(const struct frontend *frontends, size_t count, uint32_t ip)
 {
     for (const struct frontend *at = frontends; count > 0; at++, count--)
-        for (uint32_t i = 0; at->ip == INADDR_LOOPBACK && i < at->buckets_count; i++)
+        for (uint32_t i = 0; at->ip == INADDR_LOOPBACK && !at->masqueraded && i < at->buckets_count;
+             i++)
             if (at->buckets[i].ip == ip)
                 return true;
     return false;

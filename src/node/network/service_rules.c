@@ -318,6 +318,7 @@ static void put_rules(const struct podnet *podnet, struct nft *nft, enum queue_r
     put_masquerade(podnet, nft, false);
     put_masquerade(podnet, nft, true);
     put_all_ports(podnet, nft);
+    podnet_put_loopback_rules(podnet, nft, masqueraded_set.name);
     put_rejection(podnet, nft, "forward");
     put_rejection(podnet, nft, "outgoing");
     nft_rule_begin(nft, "refuse");

@@ -1,4 +1,4 @@
-/* Network sysctls: IP forwarding and pod interface hardening. */
+/* Network sysctls: IP forwarding, connection tracking and pod interface hardening. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -21,6 +21,14 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
     char path[128];
     snprintf(path, sizeof(path), "/proc/sys/net/%s/conf/%s/%s", family, interface, name);
     return write_setting(path, value, error);
+}
+
+void podnet_configure_conntrack(void)
+{
+    /* A segment outside the window would skip NAT, and its receiver would reset the connection. */
+    (void)file_write_setting("/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal", "1");
+    /* A client that has half-closed its connection may wait longer than the default of 60 s. */
+    (void)file_write_setting("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait", "3600");
 }
 
 #define FORWARDING "/proc/sys/net/ipv4/ip_forward"

@@ -40,17 +40,6 @@ static void put_local_guard(struct nft *nft, enum nft_end side, uint32_t network
     nft_rule_end(nft);
 }
 
-static void put_local_dns(struct nft *nft, uint8_t protocol, uint32_t gateway)
-{
-    nft_rule_begin(nft, "prerouting");
-    nft_match_address(nft, NFT_DESTINATION, gateway, 32, true);
-    nft_match_port(nft, protocol, PODNET_DNS_PORT);
-    nft_load_value(nft, &(uint32_t){htonl(gateway)}, sizeof(uint32_t), 0);
-    nft_load_value(nft, &(uint16_t){htons(PODNET_LOCAL_DNS_PORT)}, sizeof(uint16_t), 1);
-    nft_translate_destination(nft, 0, 1);
-    nft_rule_end(nft);
-}
-
 static int write_local_rules(struct podnet *podnet, struct error *error)
 {
     static const struct nft_chain hooks[] = {
@@ -66,8 +55,7 @@ static int write_local_rules(struct podnet *podnet, struct error *error)
         nft_chain(&nft, &hooks[i]);
     put_local_guard(&nft, NFT_SOURCE, podnet->network);
     put_local_guard(&nft, NFT_DESTINATION, podnet->network);
-    put_local_dns(&nft, IPPROTO_UDP, podnet_gateway_ip(podnet));
-    put_local_dns(&nft, IPPROTO_TCP, podnet_gateway_ip(podnet));
+    podnet_redirect_dns(&nft, "prerouting", podnet_gateway_ip(podnet), PODNET_LOCAL_DNS_PORT);
 
     nft_rule_begin(&nft, "postrouting");
     nft_match_output(&nft, podnet->name);

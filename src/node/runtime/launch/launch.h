@@ -131,6 +131,7 @@ struct launch_ingress_proxy {
     const char *dir;                /* Directory for the proxy's socket. */
     uint32_t dns_ip;                /* IPv4 in host byte order; 0 disables DNS. */
     uint16_t http_port, https_port; /* 0 disables the listener. */
+    uint16_t dns_port;              /* 0 means 53, which an older agent expects. */
 };
 
 #endif

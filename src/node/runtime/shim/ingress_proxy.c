@@ -95,7 +95,9 @@ static bool set_sockets(struct ingress_proxy *ingress_proxy,
                         const struct launch_ingress_proxy *launch, struct buf *problem)
 {
     struct ingress_proxy_socket *sockets = ingress_proxy->sockets;
-    uint16_t dns_port = launch->dns_ip != 0 ? DNS_PORT : 0;
+    uint16_t dns_port = launch->dns_ip == 0     ? 0
+                        : launch->dns_port != 0 ? launch->dns_port
+                                                : DNS_PORT;
     bool changed = false;
     if (sockets[INGRESS_PROXY_TABLE].fd < 0) {
         fd_auto_t dir_fd = open(launch->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);

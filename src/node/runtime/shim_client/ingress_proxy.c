@@ -37,6 +37,7 @@ void ingress_proxy_send_config(void *user)
         .build = runtime->build,
         .dir = dir,
         .dns_ip = runtime->ingress_proxy.dns_ip,
+        .dns_port = runtime->ingress_proxy.dns_port,
         .http_port = runtime->ingress_proxy.http_port,
         .https_port = runtime->ingress_proxy.https_port,
     };

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "netns.h"
+#include "network/dns_port.h"
 #include "network/floating_addresses.h"
 #include "network/holding.h"
 
@@ -735,7 +736,7 @@ START_TEST(port_53_is_shared_with_the_pod_dns_server)
     struct address gateway, peer;
     set_up(&fixture, type);
     podnet_gateway(fixture.network, &gateway);
-    int names = netns_listen(fixture.node, &gateway, type, 53);
+    int names = netns_listen(fixture.node, &gateway, type, PODNET_DNS_SERVER_PORT);
     (void)netns_listen(fixture.node, &loopback, type, 53);
     struct podnet_frontend frontend = virtual_port(&fixture, 1);
     frontend.ip = 0;
@@ -761,6 +762,50 @@ START_TEST(port_53_is_shared_with_the_pod_dns_server)
 }
 END_TEST
 
+START_TEST(queries_follow_the_dns_server)
+{
+    struct fixture fixture;
+    struct address gateway, peer;
+    set_up(&fixture, SOCK_STREAM);
+    podnet_gateway(fixture.network, &gateway);
+    const uint16_t ports[] = {53, PODNET_DNS_SERVER_PORT}; /* An old shim, then a new one. */
+    for (size_t i = 0; i < 2; i++) {
+        const int server = netns_listen(fixture.node, &gateway, SOCK_STREAM, ports[i]);
+        netns_enter(fixture.node);
+        ck_assert(podnet_follow_dns_port(fixture.network));
+        ck_assert_int_eq(netns_connect(fixture.client, &gateway, 53), 0);
+        netns_accept(server, &peer);
+    }
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(loopback_reaches_any_backend_without_route_localnet)
+{
+    const struct address loopback = address_of(INADDR_LOOPBACK);
+    struct fixture fixture;
+    struct address world;
+    set_up(&fixture, SOCK_STREAM);
+    podnet_gateway(fixture.world_network, &world);
+    (void)netns_listen(fixture.world, &world, SOCK_STREAM, 80);
+    (void)netns_listen(fixture.node, &fixture.node_address, SOCK_STREAM, 80);
+    const uint32_t ips[] = {fixture.backends[0].ip, number_of(&world),
+                            number_of(&fixture.node_address)};
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    fixture.backends[0].ip = ips[_i];
+    frontend.ip = INADDR_LOOPBACK;
+    frontend.masqueraded = true;
+    netns_enter(fixture.node);
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(netns_connect(fixture.node, &loopback, 8000), 0);
+    ck_assert_int_ne(system("grep -q 1 /proc/sys/net/ipv4/conf/*/route_localnet"), 0);
+    frontend.backends_count = 0;
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(netns_connect(fixture.node, &loopback, 8000), ECONNREFUSED);
+    tear_down(&fixture);
+}
+END_TEST
+
 /* A node port stands in for a neighbor's route to the gateway or to the Service range. */
 START_TEST(the_dns_server_is_closed_to_other_hosts)
 {
@@ -768,9 +813,10 @@ START_TEST(the_dns_server_is_closed_to_other_hosts)
     struct address gateway;
     set_up(&fixture, SOCK_STREAM);
     podnet_gateway(fixture.network, &gateway);
-    (void)netns_listen(fixture.node, &gateway, SOCK_STREAM, 53);
-    int names = netns_listen(fixture.node, &gateway, SOCK_DGRAM, 53);
-    const struct podnet_backend backend = {.ip = number_of(&gateway), .port = 53};
+    (void)netns_listen(fixture.node, &gateway, SOCK_STREAM, PODNET_DNS_SERVER_PORT);
+    int names = netns_listen(fixture.node, &gateway, SOCK_DGRAM, PODNET_DNS_SERVER_PORT);
+    const struct podnet_backend backend = {.ip = number_of(&gateway),
+                                           .port = PODNET_DNS_SERVER_PORT};
     struct podnet_frontend frontend = {
         .protocol = IPPROTO_TCP, .port = 5300, .backends = &backend, .backends_count = 1};
     set(&fixture, 1, &frontend);
@@ -802,7 +848,7 @@ START_TEST(the_dns_server_keeps_its_port_when_the_gateway_moves)
     ck_assert_msg(podnet_move(fixture.network, &subnet, 24, &error) == 0, "%s", error.message);
     netns_attach(fixture.network, fixture.client, 2, NULL, 0, &fixture.client_address);
     podnet_gateway(fixture.network, &gateway);
-    (void)netns_listen(fixture.node, &gateway, SOCK_STREAM, 53);
+    (void)netns_listen(fixture.node, &gateway, SOCK_STREAM, PODNET_DNS_SERVER_PORT);
     ck_assert_int_eq(netns_connect(fixture.client, &gateway, 53), 0);
     tear_down(&fixture);
 }
@@ -955,6 +1001,8 @@ int main(void)
     tcase_add_test(tcase, a_restriction_ends_the_udp_flows_of_other_clients);
     tcase_add_test(tcase, all_ports_are_open_only_to_the_node_and_its_pods);
     tcase_add_test(tcase, udp_clients_of_all_ports_follow_backend_changes);
+    tcase_add_test(tcase, queries_follow_the_dns_server);
+    tcase_add_loop_test(tcase, loopback_reaches_any_backend_without_route_localnet, 0, 3);
     tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);
     tcase_add_test(tcase, the_dns_server_is_closed_to_other_hosts);
     tcase_add_test(tcase, the_dns_server_keeps_its_port_when_the_gateway_moves);

@@ -200,7 +200,7 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
                                             .timeout_ms = 6,
                                             .output_bytes_max = 1 << 20,
                                             .streams = {FLAG(2), FLAG(3), 24, 80, 0}};
-    const struct launch_ingress_proxy proxy = {"/exe", "build", "/dir", 0x0a000001, 80, 443};
+    const struct launch_ingress_proxy proxy = {"/exe", "build", "/dir", 0x0a000001, 80, 443, 0};
     use(variant,
         &(struct samples){&pod, &record, &launch_pod, &launch_container, &launch_exec, &proxy});
 }

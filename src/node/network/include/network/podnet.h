@@ -181,7 +181,8 @@ struct podnet_source {
 struct podnet_frontend {
     /* In host byte order. 0 means every host address except loopback. For port 53, the gateway IP
      * is excluded too. An address outside the Service range applies while the host has it.
-     * 127.0.0.1 applies only to the host's own connections, and its backends must be local pods. */
+     * 127.0.0.1 applies only to the host's own connections, and needs local pods or `masqueraded`.
+     */
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;

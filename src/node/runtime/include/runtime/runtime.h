@@ -157,6 +157,7 @@ void runtime_set_host_address(struct runtime *runtime, const struct address *add
  * is a child of the shim, so it outlives the agent. */
 struct runtime_ingress_proxy {
     uint32_t dns_ip;                /* DNS listen address (IPv4, host byte order); 0 to disable. */
+    uint16_t dns_port;              /* 0 means 53. An older shim ignores it. */
     uint16_t http_port, https_port; /* Bound on all host addresses; 0 to disable. */
 };
 /* Applies the settings once a shim exists, and reports the result to `on_ingress_proxy`. A proxy
