@@ -6,7 +6,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,12 +22,14 @@
 #include "cluster/identity_check.h"
 #include "cluster/join.h"
 #include "cluster/labels.h"
+#include "cluster/node_name.h"
 #include "cluster/seeds.h"
 #include "containers.h"
 #include "disk/disk.h"
 #include "dispatch.h"
 #include "health.h"
 #include "host_info.h"
+#include "host_settings.h"
 #include "image_api.h"
 #include "images/images.h"
 #include "ingress_proxy/drain.h"
@@ -65,8 +66,6 @@
 #include "volumes/volumes.h"
 
 #define AGENT_SOFTWARE "shoal/" SHOAL_VERSION
-/* Open file limit. It covers peer and API connections, pods, images and state. */
-#define FILES_MAX 16384
 
 /* ---- Packets */
 
@@ -292,7 +291,7 @@ static int open_all(struct agent *agent, struct error *error)
     if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
         create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
         service_range_check(agent, agent->service_range, error) < 0 ||
-        labels_load(agent, error) < 0)
+        node_name_restore(agent, error) < 0 || labels_load(agent, error) < 0)
         return -1;
     filesystems_open(agent);
     seeds_load(agent);
@@ -440,46 +439,6 @@ static void log_startup(const struct agent *agent)
         address);
 }
 
-static int set_name(struct agent *agent, const char *name, struct error *error)
-{
-    if (name == NULL && gethostname(agent->name, sizeof(agent->name)) < 0)
-        return error_set_errno(error, errno, "cannot read the host name; use --name");
-    if (name != NULL && strlen(name) >= sizeof(agent->name))
-        return error_set(error, ERROR_INVALID, "--name is longer than %zu characters",
-                         sizeof(agent->name) - 1);
-    if (name != NULL)
-        (void)snprintf(agent->name, sizeof(agent->name), "%s", name);
-    agent->name[sizeof(agent->name) - 1] = '\0';
-    for (char *c = agent->name; *c != '\0'; c++) /* Kubernetes node names are lowercase. */
-        *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
-    return agent->name[0] != '\0'
-               ? 0
-               : error_set(error, ERROR_INVALID, "the host name is empty; use --name");
-}
-
-/* Raises the open file limit, so that enough descriptors remain for pods and state even with many
- * clients. */
-static void raise_files_limit(void)
-{
-    struct rlimit files;
-    if (getrlimit(RLIMIT_NOFILE, &files) < 0 || files.rlim_cur >= FILES_MAX)
-        return;
-    files.rlim_cur = files.rlim_max < FILES_MAX ? files.rlim_max : FILES_MAX;
-    (void)setrlimit(RLIMIT_NOFILE, &files);
-}
-
-/* Makes the OOM killer pick pods before the agent. The kubelet uses the same value. */
-#define OOM_SCORE_ADJ "-999"
-
-static void hide_from_oom_killer(void)
-{
-    FILE *file = fopen("/proc/self/oom_score_adj", "we");
-    if (file == NULL)
-        return;
-    (void)fputs(OOM_SCORE_ADJ, file);
-    (void)fclose(file);
-}
-
 int agent_run(const struct agent_options *options, struct error *error)
 {
     uv_loop_t loop;
@@ -503,10 +462,8 @@ int agent_run(const struct agent_options *options, struct error *error)
     struct agent *agent = MEM_NEW(struct agent);
     agent->options = &filled;
     agent->loop = &loop;
-    (void)signal(SIGPIPE, SIG_IGN);
+    host_reset_process();
     service_manager_init();
-    raise_files_limit();
-    hide_from_oom_killer();
     /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
      * thread. */
     (void)mallopt(M_ARENA_MAX, 1);
@@ -515,7 +472,7 @@ int agent_run(const struct agent_options *options, struct error *error)
 #endif
     ASSERT(uv_loop_init(&loop) == 0);
     init_all(agent);
-    int result = set_name(agent, options->name, error);
+    int result = node_name_choose(agent, error);
     if (result == 0)
         result = seal_init(error);
     if (result == 0)

@@ -1,5 +1,8 @@
 #include "health.h"
 
+#include <string.h>
+#include <unistd.h>
+
 #include "agent_internal.h"
 #include "api/api.h"
 #include "api/host/metrics.h"
@@ -8,6 +11,7 @@
 #include "csi/csi.h"
 #include "disk/disk.h"
 #include "host_info.h"
+#include "host_settings.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/audit_log.h"
 #include "network/on_demand.h"
@@ -33,6 +37,7 @@ struct health {
     uv_timer_t timer;
     struct limits costly; /* As last measured. */
     boot_ms_t costly_due_boot_ms;
+    bool has_conntrack;
     struct incompatible_peer {
         struct address address;
         bool is_older;
@@ -95,6 +100,22 @@ static void check_limits(struct agent *agent)
     }
 }
 
+/* Raises the kernel's limits once, when the pod network has loaded nf_conntrack. An agent with its
+ * own --run-dir is one of several, and leaves them alone. */
+static void check_kernel_limits(struct agent *agent)
+{
+    const struct limit_usage connections = host_tracked_connections("/proc/sys");
+    if (connections.max != 0 && !agent->health->has_conntrack && host_owns_kernel() &&
+        strcmp(agent->options->run_dir, AGENT_RUN_DIR_DEFAULT) == 0)
+        host_raise_kernel_limits("/proc/sys", (uint64_t)sysconf(_SC_NPROCESSORS_ONLN));
+    agent->health->has_conntrack = connections.max != 0;
+    agent_problem(agent, "ConntrackFull", PROBLEM_WARNING,
+                  connections.max != 0 && limit_percent(connections) >= 90
+                      ? "the connection tracking table is almost full, so new connections may be "
+                        "dropped; raise net.netfilter.nf_conntrack_max"
+                      : NULL);
+}
+
 static void check_stalls(struct agent *agent)
 {
     const int64_t age_s = (int64_t)(agent_now().wall_ms / 1000) - crashes_last_stall_wall_s();
@@ -148,6 +169,7 @@ static void on_timer(uv_timer_t *timer)
     check_stalls(agent);
     check_incompatible_peer(agent);
     check_limits(agent);
+    check_kernel_limits(agent);
     closed_ports_check(agent);
     peer_file_update(agent);
 }

@@ -18,7 +18,9 @@
 #define AUDIT_BUDGET_DEFAULT  "200Mi"
 
 const struct cli_option agent_command_options[] = {
-    {.name = "name", .value = "NAME", .help = "Name of this node (default: the host name)"},
+    {.name = "name",
+     .value = "NAME",
+     .help = "Name of this node (default: its last name, or the host name)"},
     {.name = "join",
      .value = "HOST[:PORT],...",
      .help = "Nodes of the cluster to join (default: start a new cluster)",

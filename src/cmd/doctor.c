@@ -267,6 +267,12 @@ static enum finding check_disk(struct report *report)
         buf_append_text(&report->advice, "shoal agent --data-dir DIR, on ext4, xfs or btrfs");
         return FINDING_FAILURE;
     }
+    if ((type.f_flags & ST_NOEXEC) != 0) {
+        buf_append_text(&report->text,
+                        ", but it is mounted noexec, so programs in volumes cannot run");
+        buf_append_text(&report->advice, "remount it with exec, or: shoal agent --data-dir DIR");
+        return FINDING_WARNING;
+    }
     if (free_bytes >= FREE_BYTES_MIN)
         return FINDING_OK;
     buf_append_text(&report->advice,

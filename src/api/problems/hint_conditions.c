@@ -57,6 +57,7 @@ static const struct {
     {"ClockSkew", fix_clock},
     {"ClonedDisk", "Stop the agent that runs on the copy of the disk, and join that host as a new "
                    "node with an empty data directory."},
+    {"ConntrackFull", "Raise the sysctl net.netfilter.nf_conntrack_max on {name}."},
     {"CronJobsBlocked", fix_voters},
     {"LeaseNotRenewed", "Find out from `journalctl -u shoal` on {name} why it could not reach most "
                         "voters. This warning lasts an hour."},
@@ -89,7 +90,7 @@ static const struct {
      "Adopt or delete the volumes that `shoal volume list -A` shows as orphaned."},
     {"OutdatedAgent", "Install the new release on the node in the message. To go "
                       "back to its version instead, delete the objects that use new features."},
-    {"PodDNSUnavailable", "Let pods reach port 53 of {name}. `shoal net check` shows what fails."},
+    {"PodDNSUnavailable", "Let pods reach port 553 of {name}. `shoal net check` shows what fails."},
     {"PodNetworkFailure", "Fix the error in the message, and run `shoal doctor` on {name}."},
     {"PodsUnreachable", "Open the UDP port between the nodes, or load the wireguard module. `shoal "
                         "net check` shows what fails."},

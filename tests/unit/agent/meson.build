@@ -38,3 +38,5 @@ test('agent/crashes', executable('test_agent_crashes', 'test_crashes.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps, c_args: gnu_source), suite: 'unit', timeout: 60)
 test('agent/snapshot_store', executable('test_agent_snapshot_store', 'test_snapshot_store.c', c_args: gnu_source,
   include_directories: agent_test_inc, dependencies: [agent_test_deps, os_dep, volume_dep]), suite: 'unit', timeout: 400)
+test('agent/host_settings', executable('test_agent_host_settings', 'test_host_settings.c', c_args: gnu_source,
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
