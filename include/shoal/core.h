@@ -60,9 +60,7 @@ struct core_config {
     /* Why user namespaces (hostUsers: false) are unavailable; "" if they work. */
     char userns_problem[CORE_PRESSURE_BYTES_MAX];
     bool safe_mode; /* In safe mode, objects are replicated and writable, but no controllers run. */
-    /* Clients may write while this node does not see the voters' majority (shoal/majority.h). */
-    bool accepts_minority_writes;
-    bool joining; /* The node expects peers, even if no seed address is known yet. */
+    bool joining;   /* The node expects peers, even if no seed address is known yet. */
     /* Host ports for HTTP and HTTPS while any Ingress exists; 0 for none. */
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;

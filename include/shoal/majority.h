@@ -8,5 +8,21 @@
  * within 5 s of a partition. After a start or a pause, it is false until the voters have responded.
  * In a two-node cluster, the only voter is the majority. O(voters log members). */
 bool core_sees_majority(const struct core *core);
+/* Fails with ERROR_UNAVAILABLE and the remedy while this node rejects the writes that need a
+ * majority. Coordinated writes check this by themselves. */
+int core_require_majority(const struct core *core, struct error *error);
+
+#define CORE_VOTERS_MAX 14 /* The old and the new ones, during a change. */
+
+struct core_voter {
+    uint64_t node;
+    bool hands_over;   /* Its vote moves if it is cordoned, or the voters are changing now. */
+    bool is_essential; /* Other nodes are up, and they have no majority without it. */
+};
+
+/* Lists the voters that this node knows of, and returns their number. O(voters * members). */
+size_t core_voters(const struct core *core, struct core_voter ret_voters[static CORE_VOTERS_MAX]);
+/* In a cluster of two nodes, appends what the failure of its only voter would cause. */
+void core_voter_notice(const struct core *core, struct buf *notice);
 
 #endif

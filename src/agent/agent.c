@@ -216,7 +216,6 @@ static int open_core(struct agent *agent, struct error *error)
     config->profile = agent->options->profile;
     config->safe_mode = agent->options->safe_mode;
     config->objects_max = agent->options->objects_max;
-    config->accepts_minority_writes = agent->options->accepts_minority_writes;
     config->joining = agent->options->join_count > 0;
     config->ingress_ports[0] = agent->options->http_port;
     config->ingress_ports[1] = agent->options->https_port;

@@ -173,6 +173,9 @@ static int run_install(struct cli *cli, const struct cli_arguments *arguments)
     cli_print(cli, "This node is in the cluster and will rejoin after a reboot. Next:\n"
                    "  shoal status   show the nodes and workloads\n"
                    "  shoal token    print a token for joining another node");
+    buf_auto_t address = BUF_INIT;
+    buf_printf(&address, "unix:%s/shoal.sock", installation.run_dir);
+    cli_print_voter_notice(cli, buf_text(&address));
     return CLI_OK;
 }
 

@@ -1,11 +1,36 @@
 /* The entry point of the `shoal` binary: the agent, the client commands, and the
  * agent's child processes (shim, ingress proxy, API proxy and builder). */
+#include <stdio.h>
+#include <string.h>
+
 #include "agent/backup.h"
 #include "build/builder.h"
 #include "cmd_internal.h"
 #include "ingress/api_proxy.h"
 #include "ingress/process.h"
+#include "installation.h"
 #include "runtime/shim.h"
+
+/* An upgrade must not keep an installed agent from starting. Unless a removed option is among the
+ * saved ones, it is an error. Returns the new `argc`. */
+static int drop_removed_option(int argc, char **argv)
+{
+    static const char removed[] = "--accept-minority-writes";
+    if (argc < 2 || strcmp(argv[1], "agent") != 0)
+        return argc;
+    struct installation saved = {.data_dir = NULL};
+    if (installation_read(&saved, &ERROR_INIT) < 0 ||
+        memmem(saved.text, sizeof(saved.text), removed, strlen(removed)) == NULL)
+        return argc;
+    int kept = 2;
+    (void)fprintf(stderr, "Warning: %s was removed and has no effect; delete it from " FLAGS "\n",
+                  removed);
+    for (int i = kept; i < argc; i++)
+        if (strncmp(argv[i], removed, strlen(removed)) != 0)
+            argv[kept++] = argv[i];
+    argv[kept] = NULL;
+    return kept;
+}
 
 int main(int argc, char **argv)
 {
@@ -41,5 +66,5 @@ int main(int argc, char **argv)
     if (builder_wanted(argc, argv))
         return builder_main();
     cli_io_standard(&io);
-    return cli_main(&program, &io, argc, argv);
+    return cli_main(&program, &io, drop_removed_option(argc, argv), argv);
 }

@@ -28,6 +28,20 @@ case_one_command_makes_a_machine_a_member() {
     expect_match "what systemd was told" $'daemon-reload\nenable shoal\nrestart shoal' "$(machine_exec m6 cat /run/systemd/calls)"
 }
 
+case_the_second_node_states_its_limits_and_starts_with_a_removed_option() {
+    discard_cluster
+    machines_make 6
+    cluster_start 1
+    systemd_make m6
+    expect_match "install" "m1 is the only voter" "$(installs --join m1 --token-file /etc/shoal/token)"
+    expect_soon 10 "the log" grep -q "m1 is the only voter" "$(machine_log m1)"
+    machine_exec m6 sed -i 's/--join/--accept-minority-writes &/' /etc/shoal/agent.conf
+    installs
+    machine_exec m6 grep -q "was removed and has no effect" /run/systemd/log
+    expect_fail 2 machine_exec m1 shoal agent --accept-minority-writes
+    discard_cluster
+}
+
 # Prints everything on m6 that an installation changes, except the data directory.
 _installation_traces() {
     traces_of_pods m6 | grep -v '^/var/lib/shoal/\|^/run/systemd/'

@@ -28,10 +28,13 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     expect_soon_match 20 "the metric" 'shoal_volume_replica_age_seconds\{[^}]*replica_node="m2"\} [0-9]' \
         machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics
 
-    expect_match "the drain" "node/m1 drained" "$(machine_exec m2 shoal drain --yes m1)"
+    machine_exec m2 shoal cordon m2 # The vote has nowhere to go.
+    expect_fail 0 machine_exec m2 shoal drain --yes m1
+    expect_match "the drain" "no other node can take the vote of m1.*node/m1 drained" "$output"
     expect_equal "the replica is complete" true \
         "$(machine_exec m2 shoal get pvc diary -o json | jq '.status.shoal.replication.replicas[0].complete')"
     machine_power_off m1
+    machine_exec m2 shoal uncordon m2
     expect_soon 60 "the advice" status_says m2 "shoal volume failover"
     expect_match "the refusal" "two writers.*--off-for-good=m1" "$(machine_exec m2 shoal lease reset --voters-are-lost 2>&1)"
     machine_exec m2 shoal lease reset --voters-are-lost --off-for-good=m1

@@ -8,8 +8,10 @@
 #include "api/host/keys.h"
 #include "api/host/metrics.h"
 #include "api/host/node.h"
+#include "lookup/lookup.h"
 #include "metrics/core_stats.h"
 #include "offsite.h"
+#include "shoal/majority.h"
 
 static json_t *id_of(uint64_t node)
 {
@@ -151,6 +153,21 @@ static json_t *limits_of(const struct api_host *host)
     return json;
 }
 
+static json_t *roster_of(struct api *api)
+{
+    struct core_voter voters[CORE_VOTERS_MAX];
+    buf_auto_t notice = BUF_INIT;
+    json_t *items = json_array();
+    char name[256];
+    for (size_t i = 0, count = core_voters(api->host.core, voters); i < count; i++)
+        (void)json_array_append_new(items, json_pack("{s:s, s:b, s:b}", "name",
+                                                     nodes_name(api, voters[i].node, name),
+                                                     "handsOver", (int)voters[i].hands_over,
+                                                     "essential", (int)voters[i].is_essential));
+    core_voter_notice(api->host.core, &notice);
+    return json_pack("{s:o, s:s}", "voters", items, "notice", buf_text(&notice));
+}
+
 void gossip_handle(struct api_request *request)
 {
     struct api *api = request->api;
@@ -168,7 +185,7 @@ void gossip_handle(struct api_request *request)
     respond_json(
         request, 200,
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"
-                  " s:o*, s:b}",
+                  " s:o*, s:b, s:o*}",
                   "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
                   "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
                   "failoverPaused", (int)stats.holding, "synced", (int)core_synced(host->core),
@@ -176,5 +193,5 @@ void gossip_handle(struct api_request *request)
                   "protocol", protocol_of(&stats), "net", net, "rejected",
                   rejected_of(host, &stats), "keys", keys, "clock", clock_of(host->core), "limits",
                   limits_of(host), "backup", offsite_summary(api), "shimOutdated",
-                  (int)host->node->has_outdated_shim(host->context)));
+                  (int)host->node->has_outdated_shim(host->context), "roster", roster_of(api)));
 }

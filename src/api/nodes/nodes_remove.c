@@ -14,6 +14,7 @@
 #include "nodes.h"
 #include "request/failures.h"
 #include "request/pending.h"
+#include "shoal/majority.h"
 #include "volumes/stranded.h"
 #include "write/delete.h"
 #include "write/write.h"
@@ -139,7 +140,10 @@ static void remove_member(struct api_request *request, const struct core_member 
         return;
     }
     json_auto_t *stranded = stranded_by_removal(request->api, member->node);
-    if (json_array_size(stranded) > 0 && !request_strict_flag(request, "keepVolumes"))
+    struct error error = ERROR_INIT;
+    if (core_require_majority(request->api->host.core, &error) < 0)
+        respond_error(request, error.code, error.message);
+    else if (json_array_size(stranded) > 0 && !request_strict_flag(request, "keepVolumes"))
         respond_failure(request, 409, "Conflict", NULL,
                         "%s. To remove the node anyway, run `shoal node remove %s`",
                         json_text(json_array_get(stranded, 0)), target);

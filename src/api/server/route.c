@@ -30,6 +30,7 @@
 #include "request/failures.h"
 #include "resources.h"
 #include "route.h"
+#include "shoal/majority.h"
 #include "status/status.h"
 #include "streams/streams.h"
 #include "subresources/subresources.h"
@@ -483,6 +484,26 @@ static bool demands_table(const struct api_request *request)
     return true;
 }
 
+/* These routes store settings and credentials without a coordinator, so that a revocation on any
+ * node prevails (docs/adr/0269). Apart from revocations, they need a majority like other writes. */
+static void serve_route(struct api_request *request)
+{
+    static void (*const writers[])(struct api_request *) = {
+        bans_delete,       credentials_add_token,  credentials_create,   credentials_restore,
+        entry_defer_node,  entry_restore_provider, entry_restore_record, offsite_disable,
+        oidc_put,          quarantines_release,    receivers_delete,     receivers_put,
+        receivers_restore, set_aside_restore};
+    struct error error = ERROR_INIT;
+    bool writes = request->route->handle == offsite_start_operation &&
+                  strcmp(request->name, "configure") == 0;
+    for (size_t i = 0; i < sizeof(writers) / sizeof(writers[0]); i++)
+        writes = writes || request->route->handle == writers[i];
+    if (writes && core_require_majority(request->api->host.core, &error) < 0)
+        respond_error(request, error.code, error.message);
+    else
+        request->route->handle(request);
+}
+
 void route(struct api_request *request)
 {
     route_resolve(request);
@@ -510,7 +531,7 @@ void route(struct api_request *request)
         respond_failure(request, 406, "NotAcceptable", NULL,
                         "the result cannot be converted to a Table; accept application/json");
     else if (request->route != NULL && request->route->handle != NULL)
-        request->route->handle(request);
+        serve_route(request);
     else if (request->other_method)
         respond_failure(request, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http1_method_str(request->method));

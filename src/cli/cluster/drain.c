@@ -11,8 +11,9 @@
 #include "model/units/timestamp.h"
 #include "volumes/volume_move.h"
 
-#define POLL_MS      250
-#define TIMEOUT_TEXT "5m"
+#define POLL_MS        250
+#define TIMEOUT_TEXT   "5m"
+#define DEFAULT_LEASES "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 
 static const struct cli_option drain_options[] = {
     {.name = "timeout",
@@ -207,6 +208,45 @@ static int evict_all(struct draining *draining, const char *query, size_t *ret_l
     return result;
 }
 
+/* The agents move the vote of a cordoned node by themselves. Fails with ERROR_UNAVAILABLE until
+ * they are done. Listing Leases proves that the new voters know of the change. */
+static int check_vote(const struct drain *drain, const char *node, struct error *error)
+{
+    json_auto_t *view = NULL, *leases = NULL;
+    if (client_get(drain->client, "/shoal/v1/gossip", &view, error) < 0)
+        return -1;
+    const json_t *voters = field_at(view, "roster.voters");
+    const json_t *voter = field_find(voters, "name", node);
+    if (field_true(voter, "handsOver"))
+        return error_set(error, ERROR_UNAVAILABLE, "its vote has not moved to another node");
+    if (field_true(voter, "essential"))
+        (void)fprintf(drain->cli->io.err,
+                      "Warning: no other node can take the vote of %s, because they are down, "
+                      "cordoned or unhealthy. "
+                      "While it is off, pods with leases stop and most writes fail.\n",
+                      node);
+    return voter != NULL || json_array_size(voters) == 0
+               ? 0
+               : client_get(drain->client, DEFAULT_LEASES, &leases, error);
+}
+
+static int await_vote(const struct drain *drain, const char *node, struct error *error)
+{
+    for (;; client_sleep(drain->client, POLL_MS)) {
+        struct error delay = ERROR_INIT;
+        if (check_vote(drain, node, &delay) == 0)
+            return 0;
+        if (delay.code == ERROR_DENIED) {
+            (void)fprintf(drain->cli->io.err,
+                          "Warning: not waiting for the node's vote to move: %s\n", delay.message);
+            return 0;
+        }
+        if (delay.code != ERROR_UNAVAILABLE || client_now_ms(drain->client) >= drain->until_ms)
+            return error_set(error, delay.code, "node %s has no pods left, but %s", node,
+                             delay.message);
+    }
+}
+
 int drain_node(const struct drain *drain, const char *node, struct error *error)
 {
     struct draining draining = {
@@ -227,6 +267,8 @@ int drain_node(const struct drain *drain, const char *node, struct error *error)
     }
     if (result == 0 && drain->budgets == NULL)
         result = drain_await_replicas(drain, node, draining.pods, error);
+    if (result == 0 && drain->budgets == NULL)
+        result = await_vote(drain, node, error);
     if (result == 0 && drain->budgets == NULL)
         (void)fprintf(drain->cli->io.out, "node/%s drained\n", node);
     buf_fini(&draining.wait);
@@ -312,7 +354,8 @@ const struct cli_command command_drain = {
         "gone. DaemonSet pods are not evicted, and PodDisruptionBudgets can delay an eviction.\n"
         "It asks first if a pod could not start elsewhere, for example because its volume is on\n"
         "the node. With --move-volumes, the data moves first, as in `shoal volume move`.\n"
-        "If a volume on the node has replicas, the drain waits until they have its last writes.",
+        "If a volume on the node has replicas, the drain waits until they have its last writes.\n"
+        "It also waits until the node's vote has moved, if another node can take it.",
     .examples = "shoal drain m3 && ssh m3 reboot\n"
                 "shoal uncordon m3",
     .options = drain_options,

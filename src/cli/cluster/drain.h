@@ -19,7 +19,8 @@ struct drain {
 };
 
 /* Evicts pods until none is left, printing progress. Fails with ERROR_TIMEOUT, which includes the
- * reason the last pod was blocked. Unless `budgets` is set, then calls `drain_await_replicas`. */
+ * reason the last pod was blocked. Unless `budgets` is set, then waits for replicas and the vote.
+ */
 int drain_node(const struct drain *drain, const char *node, struct error *error);
 /* Waits until the replicas of the node's volumes have every write. `pods` are those that remain on
  * the node. Fails with ERROR_TIMEOUT. */

@@ -145,7 +145,7 @@ static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
     if (off != NULL)
         percent_append(&path, "&off-for-good=", off);
     const struct client_request request = {.method = "POST", .path = buf_text(&path)};
-    if (!cli_flag(arguments, "voters-are-lost", false)) {
+    if (off == NULL && !cli_flag(arguments, "voters-are-lost", false)) {
         (void)error_set(&error, ERROR_INVALID,
                         "this makes the agent's node the only voter on leases. State known only "
                         "to the other voters is lost, and a holder may still rely on a lease "
@@ -180,7 +180,7 @@ const struct cli_command command_lease_list = {
 const struct cli_command command_lease_reset = {
     .name = "lease reset",
     .synopsis = "",
-    .summary = "Recover from the permanent loss of lease voters",
+    .summary = "Take over after the permanent loss of most voters",
     .description =
         "Makes this agent's node the only voter. Use it only when a majority of the voters is\n"
         "permanently lost, never during a partition. State known only to the lost voters is gone, "

@@ -234,6 +234,36 @@ static void show_section(const struct status *status, enum tone tone, const char
     problems_print(problems, status->cli);
 }
 
+static void show_voter_notice(struct cli *cli, const json_t *gossip)
+{
+    buf_auto_t notice = BUF_INIT;
+    output_plain(&notice, field_text(gossip, "roster.notice"));
+    if (notice.size_bytes > 0)
+        (void)fprintf(cli->io.out, "\nNote: %s\n", buf_text(&notice));
+}
+
+/* A new node learns of the voters within a second. */
+#define NOTICE_POLLS_MAX 20
+#define NOTICE_POLL_MS   100
+
+void cli_print_voter_notice(struct cli *cli, const char *address)
+{
+    const struct cli_server server = {.address = address};
+    struct client *client = client_new(cli->program->transport_factory, &server, &ERROR_INIT);
+    if (client == NULL)
+        return;
+    for (int i = 0; i < NOTICE_POLLS_MAX; i++) {
+        json_auto_t *gossip = NULL;
+        if (client_get(client, "/shoal/v1/gossip", &gossip, &ERROR_INIT) < 0 ||
+            json_array_size(field_at(gossip, "roster.voters")) > 0) {
+            show_voter_notice(cli, gossip);
+            break;
+        }
+        client_sleep(client, NOTICE_POLL_MS);
+    }
+    client_free(client);
+}
+
 static void show_cluster(struct status *status)
 {
     const json_t *objects = field_at(status->gossip, "limits.objects");
@@ -244,6 +274,7 @@ static void show_cluster(struct status *status)
     }
     if (status->nodes != NULL) {
         show_nodes(status);
+        show_voter_notice(status->cli, status->gossip);
         (void)fputc('\n', status->cli->io.out);
     }
     show_workloads(status);

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 
 static bool ascends(const uint64_t *nodes, size_t count)
 {
@@ -140,45 +141,64 @@ bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t reje
 
 /* ---- Choosing voters */
 
-static const struct register_member *find(const struct register_member *members, size_t count,
-                                          uint64_t node)
+struct roster_plan {
+    uint64_t origin;
+    const struct register_member *members;
+    size_t members_count;
+    struct register_member voters[ROSTER_VOTERS_MAX];
+    size_t count;
+};
+
+static struct register_member find(const struct roster_plan *plan, uint64_t node)
 {
     size_t at;
-    BISECT(at, count, members[at].node < node);
-    return at < count && members[at].node == node ? &members[at] : NULL;
+    BISECT(at, plan->members_count, plan->members[at].node < node);
+    return at < plan->members_count && plan->members[at].node == node
+               ? plan->members[at]
+               : (struct register_member){.node = node, .handicap = REGISTER_ABSENT};
 }
 
-static size_t zone_votes(const struct register_member *members, size_t members_count,
-                         const uint64_t *voters, size_t voters_count, uint64_t zone_hash)
+static size_t zone_votes(const struct roster_plan *plan, uint64_t zone_hash)
 {
     size_t votes = 0;
-    for (size_t i = 0; i < voters_count && zone_hash != 0; i++) {
-        const struct register_member *member = find(members, members_count, voters[i]);
-        votes += member != NULL && member->zone_hash == zone_hash;
-    }
+    for (size_t i = 0; i < plan->count && zone_hash != 0; i++)
+        votes += plan->voters[i].zone_hash == zone_hash;
     return votes;
 }
 
-/* Picks a new voter from the zone with the fewest voters, and then by hash. Existing voters are
- * never displaced. */
-static const struct register_member *best_newcomer(const struct register_roster *roster,
-                                                   const struct register_member *members,
-                                                   size_t members_count, const uint64_t *voters,
-                                                   size_t voters_count)
+static bool may_get_vote(const struct roster_plan *plan, const struct register_member *member)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->voters[i].node == member->node)
+            return false;
+    return member->stable && !member->gone;
+}
+
+static bool is_fitter(const struct roster_plan *plan, const struct register_member *a,
+                      const struct register_member *b)
+{
+    if (a->stable != b->stable)
+        return a->stable;
+    if (a->handicap != b->handicap)
+        return a->handicap < b->handicap;
+    return hash64_pair(plan->origin, a->node) < hash64_pair(plan->origin, b->node);
+}
+
+/* Picks a member whose handicap is below `limit`, from the zone with the fewest voters. */
+static const struct register_member *best_newcomer(const struct roster_plan *plan,
+                                                   enum register_handicap limit)
 {
     const struct register_member *best = NULL;
     size_t best_votes = 0;
-    uint64_t best_hash = 0;
-    for (size_t i = 0; i < members_count; i++) {
-        if (!members[i].stable || members[i].gone || holds(voters, voters_count, members[i].node))
+    for (size_t i = 0; i < plan->members_count; i++) {
+        const struct register_member *member = &plan->members[i];
+        if (member->handicap >= limit || !may_get_vote(plan, member))
             continue;
-        size_t votes =
-            zone_votes(members, members_count, voters, voters_count, members[i].zone_hash);
-        uint64_t hash = hash64_pair(roster->origin, members[i].node);
-        if (best == NULL || votes < best_votes || (votes == best_votes && hash < best_hash)) {
-            best = &members[i];
+        size_t votes = zone_votes(plan, member->zone_hash);
+        if (best == NULL || votes < best_votes ||
+            (votes == best_votes && is_fitter(plan, member, best))) {
+            best = member;
             best_votes = votes;
-            best_hash = hash;
         }
     }
     return best;
@@ -199,58 +219,64 @@ static void sort(uint64_t *nodes, size_t count)
         }
 }
 
-/* Picks the voter to drop: an unstable one if possible. Ties go to the largest hash. */
-static size_t weakest(const struct register_roster *roster, const struct register_member *members,
-                      size_t members_count, const uint64_t *voters, size_t voters_count)
+/* An absent voter keeps the roster from shrinking, but does not help it grow. */
+static size_t planned_size(const struct roster_plan *plan, size_t current_size)
+{
+    size_t count = plan->count, absent_count = 0;
+    for (size_t i = 0; i < plan->members_count; i++)
+        count += may_get_vote(plan, &plan->members[i]);
+    for (size_t i = 0; i < plan->count; i++)
+        absent_count += plan->voters[i].handicap == REGISTER_ABSENT;
+    return odd_size((size_t)max_u64(min_u64(count, current_size), count - absent_count));
+}
+
+static void drop_weakest(struct roster_plan *plan)
 {
     size_t worst = 0;
-    bool worst_stable = true;
-    uint64_t worst_hash = 0;
-    for (size_t i = 0; i < voters_count; i++) {
-        const struct register_member *member = find(members, members_count, voters[i]);
-        bool stable = member != NULL && member->stable;
-        uint64_t hash = hash64_pair(roster->origin, voters[i]);
-        if (i == 0 || (worst_stable && !stable) || (worst_stable == stable && hash > worst_hash)) {
+    for (size_t i = 1; i < plan->count; i++)
+        if (is_fitter(plan, &plan->voters[worst], &plan->voters[i]))
             worst = i;
-            worst_stable = stable;
-            worst_hash = hash;
-        }
-    }
-    return worst;
+    plan->voters[worst] = plan->voters[--plan->count];
+}
+
+/* A vote does not move back, so maintenance must not concentrate the voters in one zone. */
+static void replace_voter(struct roster_plan *plan, struct register_member *voter)
+{
+    const struct register_member old = *voter;
+    voter->zone_hash = 0;
+    const struct register_member *next = best_newcomer(plan, old.handicap);
+    const bool moves =
+        next != NULL && (old.handicap == REGISTER_ABSENT ||
+                         zone_votes(plan, next->zone_hash) <= zone_votes(plan, old.zone_hash));
+    *voter = moves ? *next : old;
 }
 
 size_t register_roster_plan(const struct register_roster *roster,
                             const struct register_member *members, size_t members_count,
                             uint64_t ret_voters[static ROSTER_VOTERS_MAX])
 {
-    uint64_t voters[ROSTER_VOTERS_MAX];
-    size_t voters_count = 0;
-    size_t candidates_count = 0;
+    struct roster_plan plan = {
+        .origin = roster->origin, .members = members, .members_count = members_count};
+    const struct register_member *newcomer;
     for (size_t i = 0; i < roster->voters_count; i++) {
-        const struct register_member *member = find(members, members_count, roster->voters[i]);
-        if (member == NULL || !member->gone)
-            voters[voters_count++] = roster->voters[i];
+        plan.voters[plan.count] = find(&plan, roster->voters[i]);
+        plan.count += !plan.voters[plan.count].gone;
     }
-    for (size_t i = 0; i < members_count; i++)
-        candidates_count +=
-            members[i].stable && !members[i].gone && !holds(voters, voters_count, members[i].node);
-    size_t size = odd_size(voters_count + candidates_count);
-    while (voters_count < size) {
-        const struct register_member *member =
-            best_newcomer(roster, members, members_count, voters, voters_count);
-        if (member == NULL)
-            break;
-        voters[voters_count++] = member->node;
-    }
-    while (voters_count > size) {
-        size_t at = weakest(roster, members, members_count, voters, voters_count);
-        voters[at] = voters[--voters_count];
-    }
-    if (voters_count == 0) { /* No node is eligible, so keep the roster. */
+    const size_t size = planned_size(&plan, roster->voters_count);
+    while (plan.count < size && (newcomer = best_newcomer(&plan, REGISTER_ABSENT)) != NULL)
+        plan.voters[plan.count++] = *newcomer;
+    while (plan.count > size)
+        drop_weakest(&plan);
+    for (enum register_handicap worst = REGISTER_ABSENT; worst > REGISTER_FIT; worst--)
+        for (size_t i = 0; i < plan.count; i++)
+            if (plan.voters[i].handicap == worst)
+                replace_voter(&plan, &plan.voters[i]);
+    if (plan.count == 0) { /* No node is eligible, so keep the roster. */
         memcpy(ret_voters, roster->voters, sizeof(roster->voters));
         return roster->voters_count;
     }
-    sort(voters, voters_count);
-    memcpy(ret_voters, voters, voters_count * sizeof(voters[0]));
-    return voters_count;
+    for (size_t i = 0; i < plan.count; i++)
+        ret_voters[i] = plan.voters[i].node;
+    sort(ret_voters, plan.count);
+    return plan.count;
 }

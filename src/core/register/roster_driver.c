@@ -352,14 +352,15 @@ static void list_keys(struct registers *registers)
 }
 
 /* Returns true if this node drives roster changes (proto/registers.md 4.3). The first live voter
- * does. So does a leaving voter, because the others may not have noticed that yet. Two
+ * does. So does a voter that leaves or stops, because the others may not know that. Two
  * concurrent drivers are safe. */
 static bool drives(const struct registers *registers, const struct register_member *members,
                    size_t members_count)
 {
     const struct register_roster *roster = &registers->roster;
     for (size_t i = 0; i < members_count; i++)
-        if (members[i].node == registers->config.node && members[i].gone)
+        if (members[i].node == registers->config.node &&
+            (members[i].gone || members[i].handicap == REGISTER_STOPPING))
             return true;
     for (size_t i = 0; i < roster->voters_count; i++)
         for (size_t j = 0; j < members_count; j++)

@@ -188,10 +188,10 @@ struct leave {
     uint64_t request;        /* The request to reply to; 0 if none. */
     uint32_t move_ms;        /* The time allowed for LEAVE_MOVING. */
     bool force;              /* Leave even if the vote cannot be handed over. */
-    /* State of LEAVE_HANDOVER. */
+    /* State of `strong_hand_over`, which a shutdown also uses. */
     boot_ms_t check_boot_ms;
     bool voted;     /* This node has been a voter at some point. */
-    bool querying;  /* `strong_confirm_roster` is in progress. */
+    bool querying;  /* A read that confirms the roster is in progress. */
     bool confirmed; /* The voters have confirmed a roster without this node. */
 };
 
@@ -202,6 +202,7 @@ struct shutdown {
         SHUTDOWN_REQUESTED,
         SHUTDOWN_STOPPING,
         SHUTDOWN_HANDING_OVER,
+        SHUTDOWN_MOVING_VOTE,
         SHUTDOWN_DONE
     } step;
     boot_ms_t until_boot_ms; /* Deadline of the current step. */
@@ -259,8 +260,9 @@ struct core {
     /* Readers were notified of a Service change and have not read it yet. */
     bool services_notified;
     boot_ms_t services_due_boot_ms; /* When to notify them; BOOT_MS_NEVER if nothing has changed. */
-    struct register_member *voter_candidates; /* Scratch space for registers/registers.c. */
+    struct register_member *voter_candidates; /* Scratch space for registers/voters.c. */
     size_t voter_candidates_capacity;
+    bool has_voter_notice; /* `core_voter_notice` is in the log. */
     struct capacity capacity;
     struct prng prng;
     struct wire_arena arena;
@@ -500,8 +502,9 @@ void strong_request(struct core *core, const struct core_request *request);
 /* Implements `control_output.write_register`. */
 void strong_write(void *context, const struct control_register_write *write);
 void strong_lease(struct core *core, const struct control_lease_request *request);
-/* Checks that a majority of the current roster responds, and so has that roster on disk. */
-void strong_confirm_roster(struct core *core);
+/* Advances the handover of this node's vote. Returns true once the voters have confirmed a roster
+ * without it. Until then, call this again at `leave.check_boot_ms`. */
+bool strong_hand_over(struct core *core);
 void strong_persisted(struct core *core);
 /* Returns true if a majority of the voters has been reachable for a few seconds. */
 bool strong_has_majority(const struct core *core);

@@ -46,6 +46,7 @@ step_lib = static_library('step', combine ? units : files(
     'registers/lease_objects.c',
     'registers/registers.c',
     'registers/roster_reset.c',
+    'registers/voters.c',
     'replication/anti_entropy.c',
     'replication/archive.c',
     'replication/bootstrap.c',

@@ -35,10 +35,11 @@ struct history_write {
     int status; /* 0 if there was no response. */
     /* Its node was not clearly on the side of the majority at some time during the request. */
     bool was_cut_off;
-    bool was_away;     /* At some time during the request, its client `is_away`. */
-    bool spans_fault;  /* A fault began during the request. */
-    bool has_rejoined; /* At the response, the partition had ended, and its node had noticed. */
-    bool must_fail;    /* It was sent long after its node had lost the majority. */
+    bool was_away;       /* At some time during the request, its client `is_away`. */
+    bool spans_fault;    /* A fault began during the request. */
+    bool spans_takeover; /* It was in progress when the only voter was lost. */
+    bool has_rejoined;   /* At the response, the partition had ended, and its node had noticed. */
+    bool must_fail;      /* It was sent long after its node had lost the majority. */
 };
 
 struct history_client {

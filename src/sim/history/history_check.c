@@ -11,11 +11,13 @@ static const char *const verb_names[HISTORY_VERBS_COUNT] = {"creation", "update"
 
 /* An apply to a shared name leaves no trace in the chain. It is there to threaten other writes. A
  * node accepts applies by itself until it has noticed that it is back. */
-static bool is_guaranteed(const struct history_write *write)
+static bool is_guaranteed(const struct history *history, const struct history_write *write)
 {
     if (write->verb == HISTORY_APPLY && (write->name < HISTORY_SHARED_NAMES || write->was_away))
         return false;
-    return write->status / 100 == 2 && (write->waits_for_majority || !write->was_cut_off);
+    /* A minority of one node has no successor to confirm its writes. */
+    return write->status / 100 == 2 &&
+           (write->waits_for_majority || history->sim->options.nodes <= 2 || !write->was_cut_off);
 }
 
 /* Returns true if `state` is the result of the write `number`, or of writes that followed it. */
@@ -32,8 +34,8 @@ static bool contains(const struct history *history, const struct history_state *
     return last == number && strcmp(state->uid, write->base.uid) == 0;
 }
 
-/* A tombstone wins every merge, and the smaller side of a two-node cluster needs no permission for
- * one (docs/concepts/consistency.md). */
+/* A tombstone wins every merge, even one that a voter brings back after a takeover
+ * (docs/concepts/consistency.md). */
 static bool may_be_deleted(const struct history *history, uint32_t number)
 {
     const struct history_write *write = &history->writes[number - 1];
@@ -42,8 +44,7 @@ static bool may_be_deleted(const struct history *history, uint32_t number)
         const bool has_failed = deletion->status / 100 == 4 || deletion->status == 503;
         if (deletion->verb == HISTORY_DELETE && !has_failed &&
             strcmp(deletion->base.uid, write->base.uid) == 0 &&
-            (contains(history, &deletion->base, number) ||
-             (deletion->was_cut_off && history->sim->options.nodes == 2)))
+            (contains(history, &deletion->base, number) || deletion->spans_takeover))
             return true;
     }
     return false;
@@ -95,7 +96,7 @@ void history_check(struct history *history)
         continue;
     json_t *list = sim_http_json(http);
     for (uint32_t number = 1; number <= history->writes_count && !sim->result->broken; number++) {
-        if (!is_guaranteed(&history->writes[number - 1]))
+        if (!is_guaranteed(history, &history->writes[number - 1]))
             continue;
         guaranteed_count++;
         check_name(history, field_at(list, "items"), number);

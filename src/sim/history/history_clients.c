@@ -18,15 +18,9 @@ static bool is_cut_off(const struct history *history, const struct sim_node *nod
     return history->partition_ms != 0 && (history->is_partial || history->sim->side[node->index]);
 }
 
-/* Such a node accepts writes, also after a partition until it notices that its peer is back. */
-static bool is_alone_in_pair(const struct history *history, const struct sim_node *node)
-{
-    return history->joined_count == 2 && node->core != NULL && !core_sees_majority(node->core);
-}
-
 bool history_must_reject(const struct history *history, const struct sim_node *node)
 {
-    return is_cut_off(history, node) && !history->is_partial && history->joined_count > 2 &&
+    return is_cut_off(history, node) && !history->is_partial &&
            history->sim->now_ms >= history->partition_ms + REJECT_MS;
 }
 
@@ -72,7 +66,7 @@ static void send_write(struct history *history, struct history_client *client,
         .node = client->node->index,
         .base = history_state_of(read),
         .waits_for_majority = verb != HISTORY_APPLY && prng_below(&history->prng, 3) == 0,
-        .was_cut_off = is_cut_off(history, client->node) || is_alone_in_pair(history, client->node),
+        .was_cut_off = is_cut_off(history, client->node),
         .was_away = client->is_away,
         .must_fail = verb != HISTORY_APPLY && history_must_reject(history, client->node)};
     client->write = (uint32_t)history->writes_count;
@@ -186,13 +180,13 @@ static void take_write(struct history *history, struct history_client *client)
 static void note_absence(struct history *history, struct history_client *client)
 {
     const struct sim_node *node = client->node;
-    client->is_away = node->core == NULL || is_cut_off(history, node) ||
-                      (client->is_away && !core_sees_majority(node->core));
+    client->is_away =
+        node->core == NULL || is_cut_off(history, node) ||
+        ((client->is_away || history->joined_count == 2) && !core_sees_majority(node->core));
     if (client->write == 0)
         return;
     struct history_write *write = &history->writes[client->write - 1];
     write->was_away = write->was_away || client->is_away;
-    write->was_cut_off = write->was_cut_off || is_alone_in_pair(history, node);
 }
 
 bool history_tick(struct history *history)

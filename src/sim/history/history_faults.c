@@ -1,8 +1,12 @@
 /* Runs the `--history` mode: one fault after another, while the clients write. */
+#include <stdio.h>
+
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "history.h"
 #include "shoal/majority.h"
+#include "shoal/shutdown.h"
 #include "shoal/volume_moves.h"
 
 #define TICK_MS      2
@@ -10,8 +14,11 @@
 #define CALM_MS_MIN  1500
 #define CALM_MS_MAX  4000
 /* Longer than the time after a membership change in which writes take extra steps. */
-#define LONG_CALM_MS 31000
-#define SKEW_MS_MAX  3600000
+#define LONG_CALM_MS    31000
+#define DETECTION_MS    6000
+#define SHUTDOWN_MS_MAX 60000
+#define GOSSIP_MS       300
+#define SKEW_MS_MAX     3600000
 /* Nodes beyond this number may join while the clients run. */
 #define FOUNDERS_MIN 3
 
@@ -98,6 +105,76 @@ static void end_fault(struct history *history)
     }
 }
 
+/* ---- The loss of a voter */
+
+static struct sim_node *first_voter(const struct history *history)
+{
+    uint32_t i = 0;
+    while (i + 1 < history->joined_count && !core_is_voter(history->sim->nodes[i].core))
+        i++;
+    return &history->sim->nodes[i];
+}
+
+static void expect_conditional_write(struct history *history, const char *when)
+{
+    const size_t first = history->writes_count;
+    for (uint64_t ms = 0; ms < LONG_CALM_MS && history->joined_count > 1; ms += CALM_MS_MIN) {
+        run_clients(history, CALM_MS_MIN);
+        for (size_t i = first; i < history->writes_count; i++)
+            if (history->writes[i].verb != HISTORY_APPLY && history->writes[i].status / 100 == 2)
+                return;
+    }
+    if (history->joined_count > 1)
+        sim_break(history->sim, "invariant 179: no conditional write succeeds %s", when);
+}
+
+/* An administrator sees all nodes up before the next one is stopped. */
+static void await_all_nodes(struct history *history)
+{
+    end_fault(history);
+    run_clients(history, DETECTION_MS);
+}
+
+static void reboot_voter(struct history *history)
+{
+    struct sim *sim = history->sim;
+    struct sim_node *node = first_voter(history);
+    const uint64_t give_up_ms = sim->now_ms + SHUTDOWN_MS_MAX;
+    sim_trace(sim, "m%u shuts down", node->index);
+    node_step(sim, node, &(struct event){.kind = EVENT_SHUTDOWN});
+    while (!sim->result->broken && !core_shutdown_is_done(node->core)) {
+        run_clients(history, GOSSIP_MS);
+        if (sim->now_ms > give_up_ms)
+            sim_break(sim, "invariant 179: the shutdown of m%u does not end", node->index);
+    }
+    node_power_off(sim, node);
+    history_note_fault(history);
+    expect_conditional_write(history, "after a shutdown");
+    await_all_nodes(history);
+}
+
+static void take_over(struct history *history)
+{
+    static const struct core_register_request reset = {.verb = CORE_ROSTER_RESET};
+    struct sim *sim = history->sim;
+    struct sim_node *voter = first_voter(history);
+    char name[16];
+    (void)snprintf(name, sizeof(name), "m%u", voter->index);
+    for (size_t i = 0; i < history->joined_count * HISTORY_CLIENTS; i++)
+        if (history->clients[i].write != 0)
+            history->writes[history->clients[i].write - 1].spans_takeover = true;
+    node_power_off(sim, voter);
+    history_note_fault(history);
+    run_clients(history, FAULT_MS_MAX);
+    sim_trace(sim, "the other node takes over from %s", name);
+    request_send(
+        sim, &sim->nodes[1 - voter->index],
+        (struct core_request){
+            .verb = CORE_REGISTER, .key = "", .body = bytes_of_string(name), .strong = &reset});
+    expect_conditional_write(history, "after a takeover");
+    await_all_nodes(history);
+}
+
 static void run_faults(struct history *history)
 {
     struct sim *sim = history->sim;
@@ -114,7 +191,12 @@ static void run_faults(struct history *history)
     }
     run_clients(history, CALM_MS_MIN);
     history->joined_count = sim->options.nodes;
-    end_fault(history);
+    await_all_nodes(history);
+    reboot_voter(history);
+    if (sim->options.nodes == 2) {
+        reboot_voter(history);
+        take_over(history);
+    }
     history->is_stopping = true;
     while (!history_tick(history) && sim_run_until(sim, sim->now_ms + TICK_MS))
         continue;

@@ -62,7 +62,6 @@ void absences_configure(const struct sim *sim, const struct sim_node *node,
     if (sim->absences == NULL)
         return;
     config->tombstones_max = TOMBSTONES_MAX;
-    config->accepts_minority_writes = true; /* An isolated node creates objects. */
     config->joining = node->index != sim->absences->seed;
     config->seeds_count = config->joining;
     config->seeds[0] = sim_address(sim->absences->seed);
@@ -85,11 +84,16 @@ void absences_check_object(struct sim *sim, const struct sim_node *node, const c
 static void write_object(struct sim *sim, struct sim_node *node, const char *key, const char *body)
 {
     bool deletes = body[0] == '\0';
+    /* As in safe mode, because the rounds lose most voters. */
+    const struct core_request deletion = {.verb = CORE_DELETE,
+                                          .key = key,
+                                          .commit = CORE_COMMIT_COORDINATED,
+                                          .allows_minority = true};
     for (uint32_t i = 0; i < WRITE_TRIES && !sim->result->broken; i++) {
         if (deletes)
-            request_delete(sim, node, key);
+            request_send(sim, node, deletion);
         else
-            request_write(sim, node, CORE_CREATE, key, body);
+            request_write(sim, node, CORE_APPLY, key, body);
         if (!requests_await(sim) || shows(node, key) != deletes)
             return;
         (void)sim_run_until(sim, sim->now_ms + 100);

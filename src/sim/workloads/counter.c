@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "shoal/coordinator.h"
+#include "shoal/volume_moves.h"
 #include "sim_internal.h"
 
 #define KEY         "configmaps/default/counter"
@@ -119,6 +120,15 @@ static bool note_disagreement(void *context, const struct core_member *member)
     return true;
 }
 
+/* Of two nodes, only the voter accepts conditional writes without the other. */
+static bool is_in_minority(const struct sim *sim, const struct sim_node *node)
+{
+    if (sim->options.nodes > 2)
+        return sim->side[node->index] != 0;
+    return !core_is_voter(node->core) &&
+           (sim->side[0] != sim->side[1] || sim->nodes[1 - node->index].core == NULL);
+}
+
 /* Lets the clients act. Returns true once all have won in this phase, or have stopped. */
 static bool tick(struct sim *sim)
 {
@@ -136,8 +146,7 @@ static bool tick(struct sim *sim)
         if (client->request == 0 && !counter->is_stopping && !client->node->stalled &&
             sim->now_ms >= client->next_ms)
             increment(sim, client);
-        /* A minority rejects conditional writes, except in a cluster of two. */
-        bool is_rejected = sim->side[client->node->index] != 0 && sim->options.nodes > 2;
+        const bool is_rejected = is_in_minority(sim, client->node);
         done =
             done && (counter->is_stopping ? client->request == 0 : client->has_won || is_rejected);
     }

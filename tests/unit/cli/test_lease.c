@@ -84,7 +84,7 @@ START_TEST(reset_requires_confirmation)
         {.request = "POST /shoal/v1/roster/reset?voters-are-lost=true&off-for-good=m1%2Cm3",
          .status = 200,
          .body = "{\"kind\":\"Status\",\"status\":\"Success\"}"}};
-    run = FAKE_RUN(named, "lease", "reset", "--voters-are-lost", "--off-for-good=m1,m3");
+    run = FAKE_RUN(named, "lease", "reset", "--off-for-good=m1,m3");
     ck_assert_int_eq(run.code, 0);
     fake_run_fini(&run);
 }

@@ -351,6 +351,30 @@ END_TEST
          "\"nodeIsUp\":true,\"instantMs\":1" replica "}]}}}}")
 #define ALL_CLAIMS "GET /api/v1/persistentvolumeclaims"
 #define CORDON     {.request = NULL, .status = 200, .body = "{}"}
+#define VOTERS(list)                                                                               \
+    {.request = "GET /shoal/v1/gossip",                                                            \
+     .status = 200,                                                                                \
+     .body = "{\"roster\":{\"voters\":[" list "]}}"}
+#define NO_ITEMS {.request = NULL, .status = 200, .body = LIST("")}
+
+START_TEST(a_drain_waits_for_the_vote_or_warns)
+{
+    static const struct fake_exchange moves[] = {CORDON,
+                                                 NO_ITEMS,
+                                                 NO_ITEMS,
+                                                 VOTERS("{\"name\":\"m2\",\"handsOver\":true}"),
+                                                 VOTERS("{\"name\":\"m1\"}"),
+                                                 NO_ITEMS};
+    static const struct fake_exchange stays[] = {CORDON, NO_ITEMS, NO_ITEMS,
+                                                 VOTERS("{\"name\":\"m2\",\"essential\":true}")};
+    struct fake_run run = FAKE_RUN(moves, "drain", "m2");
+    ck_assert_str_eq(run.err, "");
+    fake_run_fini(&run);
+    run = FAKE_RUN(stays, "drain", "m2");
+    EXPECT_HAS(run.err, "no other node can take the vote of m2");
+    fake_run_fini(&run);
+}
+END_TEST
 
 START_TEST(a_drain_waits_for_a_complete_replica)
 {
@@ -358,7 +382,8 @@ START_TEST(a_drain_waits_for_a_complete_replica)
         CORDON,
         {.request = NULL, .status = 200, .body = LIST("")},
         {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED("")},
-        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED(",\"complete\":true")}};
+        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED(",\"complete\":true")},
+        VOTERS("")};
     struct fake_run run = FAKE_RUN(script, "drain", "m2");
     ck_assert_int_eq(run.code, 0);
     ck_assert_ptr_nonnull(strstr(run.out, "a replica is being refreshed\nnode/m2 drained\n"));
@@ -389,7 +414,8 @@ START_TEST(a_drain_does_not_wait_for_a_volume_that_stays_in_use)
          .body = LIST("{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":[{\"kind\":"
                       "\"DaemonSet\"}]},\"spec\":{\"volumes\":[{\"persistentVolumeClaim\":{"
                       "\"claimName\":\"db\"}}]}}")},
-        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED("")}};
+        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED("")},
+        VOTERS("")};
     struct fake_run run = FAKE_RUN(script, "drain", "m2");
     ck_assert_ptr_nonnull(strstr(run.out, "a DaemonSet's pod still uses it\nnode/m2 drained\n"));
     fake_run_fini(&run);
@@ -404,7 +430,8 @@ START_TEST(a_drain_reports_a_volume_that_can_get_no_replica)
         {.request = ALL_CLAIMS,
          .status = 200,
          .body = LIST("{\"status\":{\"shoal\":{\"node\":\"m2\",\"replication\":{\"wanted\":1,"
-                      "\"problem\":\"no node\"}}}}")}};
+                      "\"problem\":\"no node\"}}}}")},
+        VOTERS("")};
     struct fake_run run = FAKE_RUN(script, "drain", "m2");
     ck_assert_ptr_nonnull(strstr(run.out, "gets no complete replica: no node\nnode/m2 drained\n"));
     fake_run_fini(&run);
@@ -482,6 +509,7 @@ int main(void)
     tcase_add_test(tcase, failover_states_the_loss_and_waits_for_the_lease);
     tcase_add_loop_test(tcase, failover_needs_consent_and_a_fenced_node, 0, 2);
     tcase_add_test(tcase, a_drain_reports_a_volume_that_can_get_no_replica);
+    tcase_add_test(tcase, a_drain_waits_for_the_vote_or_warns);
     tcase_add_test(tcase, a_drain_waits_for_a_complete_replica);
     tcase_add_test(tcase, a_drain_fails_if_no_replica_can_be_refreshed);
     tcase_add_test(tcase, a_drain_does_not_wait_for_a_volume_that_stays_in_use);

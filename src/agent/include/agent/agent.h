@@ -91,7 +91,6 @@ struct agent_options {
     bool safe_mode;     /* Run only gossip and the API, and leave pods untouched. */
     bool take_over;     /* Start even if the data directory is a stale copy. */
     bool hides_devices;
-    bool accepts_minority_writes; /* As in `struct core_config`. */
 };
 
 /* Fails if an incompatible version has written the directory, which may be in use or missing. */

@@ -82,6 +82,9 @@ const char *cli_operand(const struct cli_arguments *arguments, size_t index);
 int cli_confirm(struct cli *cli, const struct cli_arguments *arguments, struct error *error);
 /* Prints a line on stdout. */
 void cli_print(struct cli *cli, const char *line);
+/* If the agent at `address` has just become the second node, prints the limits of such a cluster.
+ */
+void cli_print_voter_notice(struct cli *cli, const char *address);
 /* Prints "shoal: MESSAGE" on stderr and returns CLI_FAILURE. */
 int cli_fail(struct cli *cli, const struct error *error);
 /* Prints a usage error with a pointer to the help, and returns CLI_USAGE. */

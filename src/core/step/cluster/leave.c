@@ -11,8 +11,7 @@
 #define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
 /* Timeout for handing over the vote. It allows 5 s for a new node to become eligible, and 60 s for
  * one roster change. */
-#define HANDOVER_MS       75000
-#define HANDOVER_CHECK_MS 250
+#define HANDOVER_MS 75000
 
 /* Sets the effect of this node's leaving taint. NULL removes the taint. */
 static void set_taint(struct core *core, const char *effect)
@@ -107,29 +106,15 @@ static void stay(struct core *core, const char *obstacle)
 
 static void hand_over(struct core *core)
 {
-    struct leave *leave = &core->leave;
     const struct census census = take_census(core);
     const char *obstacle = find_obstacle(core, &census);
-    bool votes = register_roster_has(registers_roster(core->registers), core->node);
-    leave->check_boot_ms = core->now.boot_ms + HANDOVER_CHECK_MS;
-    leave->voted = leave->voted || votes;
-    leave->confirmed = leave->confirmed && !votes;
-    if (leave->confirmed || census.staying_count == 0 || (obstacle != NULL && leave->force)) {
+    if (census.staying_count == 0 || strong_hand_over(core) ||
+        (obstacle != NULL && core->leave.force))
         begin_moving(core);
-        return;
-    }
-    if (obstacle != NULL) {
+    else if (obstacle != NULL)
         stay(core, obstacle);
-        return;
-    }
-    if (!census.is_announced)
+    else if (!census.is_announced)
         set_taint(core, "NoSchedule");
-    if (votes) {
-        registers_review_roster(core->registers, core->now);
-    } else if (!leave->querying) {
-        leave->querying = true;
-        strong_confirm_roster(core);
-    }
 }
 
 void leaving_begin(struct core *core, const struct core_request *request)

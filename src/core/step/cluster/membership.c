@@ -110,6 +110,13 @@ static bool is_suspicion_change(const struct member_output_item *item)
     return is_live_status(item->status_old) && is_live_status(item->status_new) && !is_update;
 }
 
+static void review_vote(struct core *core, const struct wire_member *record)
+{
+    if (record->unschedulable &&
+        register_roster_is_voter(registers_roster(core->registers), record->node))
+        registers_review_roster(core->registers, core->now);
+}
+
 static void member_changed(struct core *core, const struct member_output_item *item)
 {
     struct member_view view;
@@ -121,6 +128,7 @@ static void member_changed(struct core *core, const struct member_output_item *i
     majority_member_changed(core, item);
     if (!member_find(core->members, item->node, &view))
         return;
+    review_vote(core, view.record);
     if (item->status_new == MEMBER_LEFT)
         set_stale(core, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&
@@ -142,6 +150,7 @@ static void member_changed(struct core *core, const struct member_output_item *i
 
 void swim_update_self(struct core *core, const struct wire_member *record)
 {
+    review_vote(core, record);
     member_update_self(core->members, core->now, record, &core->member_output);
     swim_flush(core);
 }

@@ -3,6 +3,8 @@
 #include "controllers/csi.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
+#include "members/majority.h"
+#include "registers/voters.h"
 #include "shoal/volume_replicas.h"
 
 /* Time that a pod may need beyond its grace period: to drain, to be killed and to be removed. */
@@ -10,9 +12,11 @@
 /* Time for the last refresh of the replicas. A volume whose replicas are not complete by then does
  * not fail over automatically. */
 #define SHUTDOWN_HANDOVER_MS 60000
+/* Time for a successor to catch up and take the vote. */
+#define SHUTDOWN_VOTE_MS 60000
 
 /* Tells the peers not to wait for this node to fill the slots that it releases. The cordon also
- * moves its floating addresses and fails its load balancer health check. */
+ * moves its floating addresses and its vote, and fails its load balancer health check. */
 static void cordon_self(struct core *core)
 {
     struct member_view self;
@@ -45,9 +49,27 @@ static void hand_over(struct core *core, const struct control_view *view)
     if ((claim_key != NULL || !is_released) && strong_sees_majority(core) &&
         core->now.boot_ms < core->shutdown.until_boot_ms)
         return;
-    core->shutdown.step = SHUTDOWN_DONE;
+    core->shutdown.step = SHUTDOWN_MOVING_VOTE;
+    core->shutdown.until_boot_ms = core->now.boot_ms + SHUTDOWN_VOTE_MS;
     if (claim_key != NULL)
         effects_warn(core->effects, "shutting down: a replica of %s is not complete", claim_key);
+}
+
+/* From this step on, even a cordoned node is a better voter. It comes last, so that the vote stays
+ * with the node that stops last if all shut down together. */
+static void move_vote(struct core *core)
+{
+    if (core->now.boot_ms < core->leave.check_boot_ms)
+        return;
+    const bool votes = register_roster_has(registers_roster(core->registers), core->node);
+    const bool is_pending = !strong_hand_over(core) && (votes ? voters_can_replace(core, core->node)
+                                                              : !majority_is_lost(core));
+    if (is_pending && core->now.boot_ms < core->shutdown.until_boot_ms)
+        return;
+    core->shutdown.step = SHUTDOWN_DONE;
+    if (voters_depend_on(core, core->node))
+        effects_warn(core->effects, "shutting down: no node has taken this node's vote, so the "
+                                    "others have no majority until it returns");
 }
 
 void shutdown_tick(struct core *core)
@@ -75,12 +97,17 @@ void shutdown_tick(struct core *core)
             effects_warn(core->effects, "shutting down: %zu pods did not stop",
                          stopping.pods_count);
     }
-    hand_over(core, &view);
+    if (shutdown->step == SHUTDOWN_HANDING_OVER)
+        hand_over(core, &view);
+    if (shutdown->step == SHUTDOWN_MOVING_VOTE)
+        move_vote(core);
 }
 
 boot_ms_t shutdown_deadline(const struct core *core)
 {
     const struct shutdown *shutdown = &core->shutdown;
+    if (shutdown->step == SHUTDOWN_MOVING_VOTE)
+        return core->leave.check_boot_ms;
     return shutdown->step == SHUTDOWN_STOPPING || shutdown->step == SHUTDOWN_HANDING_OVER
                ? shutdown->until_boot_ms
                : BOOT_MS_NEVER;

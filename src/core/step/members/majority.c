@@ -51,6 +51,14 @@ bool majority_is_lost(const struct core *core)
     return !are_most_voters_live(core) || core->commits->majority.sends_count > LOST_SENDS;
 }
 
+/* A node that has no roster yet cannot tell. Safe mode is for deleting an object that keeps the
+ * other agents from running. */
+bool majority_rejects_writes(const struct core *core)
+{
+    return registers_roster(core->registers)->epoch != 0 && !core->config.safe_mode &&
+           majority_is_lost(core);
+}
+
 bool core_sees_majority(const struct core *core)
 {
     const struct majority *majority = &core->commits->majority;

@@ -30,6 +30,8 @@ struct majority {
 void majority_init(struct majority *majority, uint64_t number);
 /* Returns true if most voters are not live, or have ignored a poll for too long. */
 bool majority_is_lost(const struct core *core);
+/* Returns true if the writes that need a majority fail for that reason. */
+bool majority_rejects_writes(const struct core *core);
 /* Requests a poll that starts no earlier than now, and returns its number. */
 uint64_t majority_poll(struct core *core);
 /* Returns a term that was chosen after the last possible change of a coordinator. If there is none,

@@ -14,13 +14,10 @@
 #include "model/object/owner.h"
 #include "roster_reset.h"
 #include "shoal/leases.h"
+#include "shoal/majority.h"
 #include "shoal/volume_moves.h"
+#include "voters.h"
 
-/* A node gets a vote after it has been up for VOTER_STABLE_MS, which outlasts agent startup and
- * flapping links. It loses the vote after being down for VOTER_GONE_MS, which outlasts a reboot
- * (proto/registers.md 4.3). */
-#define VOTER_STABLE_MS 5000
-#define VOTER_GONE_MS   300000
 /* How often to check for a lost majority. This needs no timer, because probes wake the core more
  * often. */
 #define MAJORITY_CHECK_MS 2000
@@ -79,51 +76,6 @@ static uint64_t pick_peer(void *context)
     struct core *core = context;
     struct member_view views[MEMBER_PICK_MAX];
     return member_pick(core->members, 1, 0, NULL, NULL, views) == 1 ? views[0].node : 0;
-}
-
-static bool is_stable(const struct core *core, const struct member_view *view)
-{
-    return view->status == MEMBER_ALIVE &&
-           core->now.boot_ms - view->since_boot_ms >= VOTER_STABLE_MS;
-}
-
-static bool was_replaced(const struct core *core, const struct member_view *voter)
-{
-    return register_roster_is_voter(registers_roster(core->registers), voter->node) &&
-           swim_has_successor(core, voter, VOTER_STABLE_MS);
-}
-
-static const struct register_member *list_members(void *context, size_t *ret_count)
-{
-    struct core *core = context;
-    size_t count = member_count(core->members);
-    if (count > core->voter_candidates_capacity) {
-        core->voter_candidates_capacity = count * 2;
-        core->voter_candidates =
-            mem_realloc(core->voter_candidates, core->voter_candidates_capacity,
-                        sizeof(*core->voter_candidates));
-    }
-    for (size_t i = 0; i < count; i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        uint64_t for_ms = core->now.boot_ms - view.since_boot_ms;
-        struct bytes zone = view.record == NULL ? (struct bytes){.data = NULL} : view.record->zone;
-        bool live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
-        core->voter_candidates[i] = (struct register_member){
-            .node = view.node,
-            .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
-            .live = live,
-            .stable = is_stable(core, &view),
-            .gone = view.status == MEMBER_LEFT || (live && leaving_is_announced(view.record)) ||
-                    (view.status == MEMBER_DEAD && for_ms >= VOTER_GONE_MS) ||
-                    (!live && was_replaced(core, &view)),
-        };
-    }
-    /* New nodes that have only met each other must not create a second roster. */
-    bool may_found_wrongly =
-        core->bootstrap.pending && registers_roster(core->registers)->epoch == 0;
-    *ret_count = may_found_wrongly ? 0 : count;
-    return core->voter_candidates;
 }
 
 static const enum error_code codes[REGISTER_OUTCOMES_COUNT] = {
@@ -217,7 +169,7 @@ static void deliver_lease_response(struct core *core, const struct register_resu
         control_on_lease_response(core->control, &response, core->now.boot_ms);
 }
 
-/* Receives the result of `strong_confirm_roster`. */
+/* Receives the result of `confirm_roster`. */
 static void leaving_roster_confirmed(struct core *core, bool confirmed)
 {
     struct leave *leave = &core->leave;
@@ -244,10 +196,13 @@ static void reply(void *context, const struct register_result *result)
         deliver_lease_response(core, result);
         return;
     }
-    buf_auto_t payload = BUF_INIT;
+    buf_auto_t payload = BUF_INIT, advice = BUF_INIT;
     put_response(core, result, &payload);
+    if (result->outcome == REGISTER_UNAVAILABLE && majority_rejects_writes(core))
+        roster_reset_advise(core, &advice);
     effects_reply(core->effects, result->id, codes[result->outcome],
-                  (struct bytes){payload.data, payload.size_bytes}, "%s", result->text);
+                  (struct bytes){payload.data, payload.size_bytes}, "%s%s", result->text,
+                  buf_text(&advice));
 }
 
 /* Idle time before a register is garbage collected (proto/registers.md 6.5). It is short, because
@@ -275,7 +230,7 @@ static struct register_output output_of(struct core *core)
                                     .reply = reply,
                                     .roster_changed = roster_changed,
                                     .peer = pick_peer,
-                                    .members = list_members,
+                                    .members = voters_list_members,
                                     .is_obsolete = is_obsolete};
 }
 
@@ -358,20 +313,19 @@ static void report_voter_problems(struct core *core)
 {
     bool is_lost = !core->config.safe_mode && swim_start_hold_over(core) && !has_majority(core, 0);
     const char *key = is_lost ? control_leased_cronjob(core->store) : NULL;
-    buf_auto_t message = BUF_INIT;
+    buf_auto_t message = BUF_INIT, lost = BUF_INIT;
     if (key != NULL)
         buf_printf(
             &message,
             "no majority of the voters is reachable, so CronJobs that forbid overlaps or retries, "
             "such as %.60s, cannot run; bring the voters back (see shoal lease list)",
             strchr(key, '/') + 1);
-    problems_set(core, "NoMajority", PROBLEM_ERROR,
-                 is_lost && registers_roster(core->registers)->epoch != 0
-                     ? "most voters are down, so conditional writes fail, leases cannot be granted "
-                       "and volumes cannot be "
-                       "bound or moved. Bring them back. If they are permanently lost, for example "
-                       "reinstalled, run `shoal lease reset --voters-are-lost`"
-                     : NULL);
+    if (is_lost && registers_roster(core->registers)->epoch != 0) {
+        buf_append_text(&lost,
+                        "most voters are down, so most writes fail and pods with leases stop");
+        roster_reset_advise(core, &lost);
+    }
+    problems_set(core, "NoMajority", PROBLEM_ERROR, buf_text(&lost));
     problems_set(core, "CronJobsBlocked", PROBLEM_ERROR, buf_text(&message));
     problems_set(core, "VolumeMoveStuck", PROBLEM_ERROR, control_stuck_move(core->control));
     problems_set(core, "LeaseNotRenewed", PROBLEM_WARNING,
@@ -379,11 +333,22 @@ static void report_voter_problems(struct core *core)
     core->majority_check_boot_ms = core->now.boot_ms + MAJORITY_CHECK_MS;
 }
 
+static void log_voter_notice(struct core *core)
+{
+    buf_auto_t notice = BUF_INIT;
+    core_voter_notice(core, &notice);
+    if (notice.size_bytes > 0 && !core->has_voter_notice)
+        effects_trace(core->effects, "%s", buf_text(&notice));
+    core->has_voter_notice = notice.size_bytes > 0;
+}
+
 void strong_timer(struct core *core)
 {
     struct register_output output = output_of(core);
-    if (core->majority_check_boot_ms <= core->now.boot_ms)
+    if (core->majority_check_boot_ms <= core->now.boot_ms) {
         report_voter_problems(core);
+        log_voter_notice(core);
+    }
     registers_timer(core->registers, core->now, &output);
 }
 
@@ -410,7 +375,8 @@ void strong_lease(struct core *core, const struct control_lease_request *request
     submit(core, &register_request);
 }
 
-void strong_confirm_roster(struct core *core)
+/* Checks that a majority of the current roster responds, and so has that roster on disk. */
+static void confirm_roster(struct core *core)
 {
     static const char key[] = REGISTER_PROBE_KEY;
     struct register_output output = output_of(core);
@@ -420,6 +386,24 @@ void strong_confirm_roster(struct core *core)
         .key = {(const uint8_t *)key, sizeof(key) - 1},
         .timeout_ms = CONTROL_TIMEOUT_MS};
     registers_submit(core->registers, core->now, &register_request, &output);
+}
+
+#define HANDOVER_CHECK_MS 250
+
+bool strong_hand_over(struct core *core)
+{
+    struct leave *leave = &core->leave;
+    bool votes = register_roster_has(registers_roster(core->registers), core->node);
+    leave->check_boot_ms = core->now.boot_ms + HANDOVER_CHECK_MS;
+    leave->voted = leave->voted || votes;
+    leave->confirmed = leave->confirmed && !votes;
+    if (votes) {
+        registers_review_roster(core->registers, core->now);
+    } else if (!leave->confirmed && !leave->querying) {
+        leave->querying = true;
+        confirm_roster(core);
+    }
+    return leave->confirmed;
 }
 
 uint64_t strong_voter_lineage(const struct core *core)

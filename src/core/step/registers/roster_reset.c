@@ -5,7 +5,11 @@
 #include <inttypes.h>
 
 #include "base/bytes.h"
-#include "core_internal.h"
+#include "members/majority.h"
+#include "shoal/majority.h"
+
+/* Longer lists of names do not fit in a node's problem. */
+#define ADVISED_NAMES_BYTES_MAX 63
 
 static bool names_voter(struct bytes list, const char *name)
 {
@@ -33,15 +37,14 @@ static void name_if_absent(const struct core *core, uint64_t voter, struct buf *
         buf_printf(name, "%016" PRIx64, voter);
 }
 
-bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf *why)
+/* Appends the names of the absent voters. Returns true if they could form a majority, and `off`
+ * lacks one of them. */
+static bool needs_confirmation(const struct core *core, struct bytes off, struct buf *names)
 {
     const struct register_roster *roster = registers_roster(core->registers);
     struct register_quorum quorum;
-    buf_auto_t names = BUF_INIT;
     uint32_t absent = 0;
     bool are_off = true;
-    if (roster->epoch == 0)
-        return true;
     register_quorum_of(roster, false, &quorum);
     for (size_t i = 0; i < quorum.targets_count; i++) {
         buf_auto_t name = BUF_INIT;
@@ -50,10 +53,35 @@ bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf 
             continue;
         absent |= register_quorum_bit(&quorum, quorum.targets[i]);
         are_off = are_off && names_voter(off, buf_text(&name));
-        buf_printf(&names, "%s%s", names.size_bytes > 0 ? "," : "", buf_text(&name));
+        buf_printf(names, "%s%s", names->size_bytes > 0 ? "," : "", buf_text(&name));
     }
     /* In a joint roster, a majority of the old voters alone can return to the old roster. */
-    if (are_off || 2 * register_quorum_count(absent & quorum.voters_mask) <= roster->voters_count)
+    return !are_off &&
+           2 * register_quorum_count(absent & quorum.voters_mask) > roster->voters_count;
+}
+
+/* They may also be behind a partition that this node has yet to notice. */
+static bool are_other_voters_a_majority(const struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    size_t count = 0;
+    for (size_t i = 0; i < roster->voters_count; i++) {
+        struct member_view view;
+        count += member_find(core->members, roster->voters[i], &view) && !view.self &&
+                 view.status == MEMBER_ALIVE;
+    }
+    return 2 * count > roster->voters_count;
+}
+
+bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf *why)
+{
+    buf_auto_t names = BUF_INIT;
+    if (are_other_voters_a_majority(core)) {
+        buf_append_text(why, "most voters are running, and a reset would discard their leases. If "
+                             "they have just failed, try again when `shoal status` shows that");
+        return false;
+    }
+    if (!needs_confirmation(core, off, &names))
         return true;
     buf_printf(why,
                "the voters that are down (%s) would grant leases again if they started without "
@@ -62,4 +90,29 @@ bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf 
                "--off-for-good=%s",
                buf_text(&names), buf_text(&names));
     return false;
+}
+
+void roster_reset_advise(const struct core *core, struct buf *message)
+{
+    buf_auto_t names = BUF_INIT;
+    const bool has_names = needs_confirmation(core, (struct bytes){.data = NULL}, &names) &&
+                           names.size_bytes <= ADVISED_NAMES_BYTES_MAX;
+    buf_printf(message,
+               ". If the missing voters are off for good, take over with "
+               "`shoal lease reset --voters-are-lost%s%s`",
+               has_names ? " --off-for-good=" : "", has_names ? buf_text(&names) : "");
+}
+
+int core_require_majority(const struct core *core, struct error *error)
+{
+    buf_auto_t advice = BUF_INIT;
+    if (!majority_rejects_writes(core))
+        return 0;
+    roster_reset_advise(core, &advice);
+    return error_set(
+        error, ERROR_UNAVAILABLE,
+        "this node does not reach a majority of the voters, so it accepts only a plain "
+        "apply, and none of a terminating object or a Job without retries; use another "
+        "node, or bring the voters back%s",
+        buf_text(&advice));
 }

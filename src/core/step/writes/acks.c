@@ -185,7 +185,7 @@ static bool counts(const struct core *core, const struct member_view *view)
     return view->status != MEMBER_DEAD || core->now.boot_ms - view->since_boot_ms < DEAD_COUNTS_MS;
 }
 
-uint32_t acks_known_count(const struct core *core)
+static uint32_t acks_known_count(const struct core *core)
 {
     uint32_t known = 0;
     for (size_t i = 0; i < member_count(core->members); i++) {

@@ -6,6 +6,7 @@
 #include "base/conflict.h"
 #include "base/minmax.h"
 #include "commits.h"
+#include "shoal/majority.h"
 #include "store/precedence.h"
 
 static void fetch_from_coordinator(struct core *core, struct commit *commit)
@@ -54,15 +55,10 @@ void commit_give_up(struct core *core, struct commit *commit)
 void commit_reject(struct core *core, struct commit *commit)
 {
     struct error error = ERROR_INIT;
-    if (commit->stamps_count > 0) {
+    if (commit->stamps_count == 0 && core_require_majority(core, &error) < 0)
+        finish(core, commit, &error);
+    else
         commit_give_up(core, commit);
-        return;
-    }
-    (void)error_set(&error, ERROR_UNAVAILABLE,
-                    "this node does not reach a majority of the voters, so it accepts only a plain "
-                    "apply, and none of a terminating object or a Job without retries; use another "
-                    "node, or see shoal status");
-    finish(core, commit, &error);
 }
 
 /* ---- Accepted writes */

@@ -88,12 +88,13 @@ bool commits_are_starting(const struct core *core)
             core->now.boot_ms < core->start_boot_ms + START_WAIT_MS);
 }
 
-/* Dead peers count, because they may be writing behind a partition. */
+/* Dead peers and forgotten voters count, because they may be writing behind a partition. */
 static bool involves_peers(const struct core *core, const char *key)
 {
     size_t key_bytes = strlen(key);
     return key_bytes > 0 && key_bytes <= WIRE_OBJECT_KEY_BYTES_MAX &&
-           utf8_valid_bytes(bytes_of_string(key)) == key_bytes && member_count(core->members) > 1;
+           utf8_valid_bytes(bytes_of_string(key)) == key_bytes &&
+           (member_count(core->members) > 1 || majority_rejects_writes(core));
 }
 
 bool commits_are_needed(struct core *core, const struct core_request *request)
@@ -270,13 +271,6 @@ void commits_take_result(struct core *core, const struct wire_commit_result *res
 
 /* ---- Replies */
 
-/* A node that has no roster yet cannot tell. With two nodes, both sides stay available. */
-static bool can_be_in_minority(const struct core *core)
-{
-    const size_t voters_count = registers_roster(core->registers)->voters_count;
-    return voters_count > 1 || (voters_count == 1 && acks_known_count(core) > 2);
-}
-
 static void reply_if_ready(struct core *core, struct commit *commit)
 {
     if (commit->phase != COMMIT_DECIDED || !commit->is_acknowledged)
@@ -286,7 +280,7 @@ static void reply_if_ready(struct core *core, struct commit *commit)
                                      ? &commit->decision
                                      : &commit->acknowledgment;
     if (!fails && commit->proposal.record.precedence == commit->base_precedence &&
-        can_be_in_minority(core))
+        registers_roster(core->registers)->epoch != 0)
         (void)snprintf(commit->decision.message, ERROR_MESSAGE_BYTES_MAX, "%s", MINORITY_WARNING);
     commit->phase = COMMIT_FINISHED;
     effects_reply(core->effects, commit->request.id, result->code,
@@ -345,27 +339,19 @@ static void expire(struct core *core, struct commit *commit)
     commit_decide_locally(core, commit);
 }
 
-/* Safe mode is for deleting an object that keeps the other agents from running. */
-static bool rejects_minority_writes(const struct core *core)
-{
-    return !core->config.accepts_minority_writes && !core->config.safe_mode &&
-           can_be_in_minority(core);
-}
-
-static bool needs_majority(const struct core *core, const struct commit *commit)
+static bool lacks_majority(const struct core *core, const struct commit *commit)
 {
     if (commit->is_resumed) /* The majority may have rejected it long ago. */
-        return true;
+        return majority_is_lost(core);
     return commit->request.verb != CORE_FETCH && !commit->request.allows_minority &&
-           rejects_minority_writes(core);
+           majority_rejects_writes(core);
 }
 
 static void commit_settle(struct core *core, struct commit *commit)
 {
     if (commit->phase == COMMIT_NEW && awaits_members(core))
         commit->send_boot_ms = core->start_boot_ms + START_WAIT_MS;
-    else if (commit->phase < COMMIT_DECIDED && majority_is_lost(core) &&
-             needs_majority(core, commit))
+    else if (commit->phase < COMMIT_DECIDED && lacks_majority(core, commit))
         commit_reject(core, commit);
     else
         commit_advance(core, commit);
@@ -384,7 +370,7 @@ void commits_settle(struct core *core)
     size_t kept_count = 0;
     coordinator_note_absences(core);
     majority_settle(core);
-    if (majority_is_lost(core) && rejects_minority_writes(core))
+    if (majority_rejects_writes(core))
         commits->doubt_boot_ms = core->now.boot_ms + CATCH_UP_MS;
     announcements_settle(core, resume_deletion);
     for (size_t i = 0; i < commits->count; i++)

@@ -164,8 +164,6 @@ void commit_reject(struct core *core, struct commit *commit);
 /* ---- acks.c */
 /* Notes that `node` has decided the request, so its own confirmation is not essential. */
 void acks_set_coordinator(struct core *core, uint64_t request, uint64_t node);
-/* Returns the number of members, including those that died within the last day. */
-uint32_t acks_known_count(const struct core *core);
 
 /* ---- coordinator.c */
 /* Copies a key from a message into `text`. Returns NULL if it is empty. */

@@ -137,25 +137,36 @@ START_TEST(invalid_rosters_are_rejected)
 END_TEST
 
 /* In `members`, a lowercase letter is a stable node, an uppercase letter is live but new, and "-x"
- * is gone. */
+ * is gone. A digit is the handicap of the next node. */
 static const struct {
     const char *voters, *members;
     size_t size;
     const char *wants; /* Nodes that must be among the voters. */
-} plans[] =
-    {
-        {"a", "a", 1, "a"},
-        {"a", "ab", 1, "a"}, /* A roster of two would lose its majority with either node. */
-        {"a", "abc", 3, "abc"},
-        {"a", "abC", 1, "a"}, /* A new node does not vote yet. */
-        {"abc", "abcd", 3, "abc"},
-        {"abc", "abcde", 5, "abcde"},
-        {"abcde", "abcdefghi", 7, "abcde"},
-        {"abc", "ab-cd", 3, "abd"}, /* A lost voter is replaced. */
-        {"abc", "ab-c", 1, ""},     /* Without a replacement, the roster shrinks. */
-        {"abcde", "abcd-e", 3, ""},
-        {"abc", "aBC", 3, "abc"},    /* Unresponsive voters keep their votes. */
-        {"abc", "-a-b-c", 3, "abc"}, /* No replacement is available. */
+} plans[] = {
+    {"a", "a", 1, "a"},
+    {"a", "ab", 1, "a"}, /* A roster of two would lose its majority with either node. */
+    {"a", "abc", 3, "abc"},
+    {"a", "abC", 1, "a"}, /* A new node does not vote yet. */
+    {"abc", "abcd", 3, "abc"},
+    {"abc", "abcde", 5, "abcde"},
+    {"abcde", "abcdefghi", 7, "abcde"},
+    {"abc", "ab-cd", 3, "abd"}, /* A lost voter is replaced. */
+    {"abc", "ab-c", 1, ""},     /* Without a replacement, the roster shrinks. */
+    {"abcde", "abcd-e", 3, ""},
+    {"abc", "aBC", 3, "abc"},    /* Unresponsive voters keep their votes. */
+    {"abc", "-a-b-c", 3, "abc"}, /* No replacement is available. */
+    {"abc", "ab3C", 3, "abc"},   /* A dead voter stays until it can be replaced. */
+    {"abcde", "abc3D3E", 5, "abcde"},
+    {"abc", "ab3C1d", 3, "abd"},
+    {"abc", "ab3Cde", 3, "ab"},
+    {"abc", "1ab3Cd", 3, "abd"},
+    {"abc", "-a1b3C", 1, "b"},
+    {"a", "1ab", 1, "b"}, /* A cordon or shutdown moves the vote. */
+    {"a", "1aB", 1, "a"},
+    {"a", "1a1b", 1, "a"},
+    {"a", "2a1b", 1, "b"},
+    {"abc", "2a1bc", 3, "abc"},
+    {"abc", "1abcd", 3, "bcd"},
 };
 
 START_TEST(plans_the_voters)
@@ -164,8 +175,13 @@ START_TEST(plans_the_voters)
     struct register_member members[16];
     size_t count = 0;
     bool gone = false;
+    enum register_handicap handicap = REGISTER_FIT;
     for (const char *at = plans[_i].members; *at != '\0'; at++) {
         bool fresh = *at >= 'A' && *at <= 'Z';
+        if (*at >= '1' && *at <= '3') {
+            handicap = (enum register_handicap)(*at - '0');
+            continue;
+        }
         if (*at == '-') {
             gone = true;
             continue;
@@ -173,7 +189,9 @@ START_TEST(plans_the_voters)
         members[count++] = (struct register_member){.node = (uint64_t)((*at | 32) - 'a' + 1),
                                                     .live = !gone,
                                                     .stable = !gone && !fresh,
-                                                    .gone = gone};
+                                                    .gone = gone,
+                                                    .handicap = handicap};
+        handicap = REGISTER_FIT;
         gone = false;
     }
     uint64_t voters[ROSTER_VOTERS_MAX];
@@ -202,6 +220,10 @@ START_TEST(voters_are_spread_across_zones)
     uint64_t voters[ROSTER_VOTERS_MAX];
     ck_assert_uint_eq(register_roster_plan(&roster, members, 4, voters), 3);
     ck_assert_uint_eq(voters[0], 1);
+    ck_assert_uint_eq(voters[2], 4);
+    roster = make("abd", "");
+    members[3].handicap = REGISTER_CORDONED;
+    ck_assert_uint_eq(register_roster_plan(&roster, members, 4, voters), 3);
     ck_assert_uint_eq(voters[2], 4);
 }
 END_TEST

@@ -193,7 +193,6 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.schema = peer->schema;
     config->objects_max = peer->objects_max;
     config->assignments_max = peer->assignments_max;
-    config->accepts_minority_writes = peer->accepts_minority_writes;
     config->safe_mode = peer->safe_mode;
     config->seed = index + 1;
     config->features = cluster->features;

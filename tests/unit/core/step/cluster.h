@@ -35,17 +35,16 @@ struct peer {
     uint64_t disk_extra_ms; /* Added to the duration of each commit. */
     /* Object blamed for crashes at the next start; an empty key means none. */
     struct trail_subject culprit;
-    size_t objects_max;           /* Applies from the next start; 0 for the default. */
-    size_t assignments_max;       /* Likewise. */
-    uint16_t schema;              /* Likewise. */
-    bool cordoned;                /* Applies from the next start. */
-    bool accepts_minority_writes; /* Applies from the next start. */
-    bool safe_mode;               /* Applies from the next start. */
-    bool has_object;              /* The next start finds an object on disk. */
-    bool unsynchronized;          /* The only disk state that survives a restart. */
-    uint64_t written, persisted;  /* Disk sequence numbers. */
-    uint64_t persisted_due_ms;    /* 0 if no commit is pending. */
-    uint64_t due_ms;              /* The core's deadline since its last step; 0 if unknown. */
+    size_t objects_max;          /* Applies from the next start; 0 for the default. */
+    size_t assignments_max;      /* Likewise. */
+    uint16_t schema;             /* Likewise. */
+    bool cordoned;               /* Applies from the next start. */
+    bool safe_mode;              /* Applies from the next start. */
+    bool has_object;             /* The next start finds an object on disk. */
+    bool unsynchronized;         /* The only disk state that survives a restart. */
+    uint64_t written, persisted; /* Disk sequence numbers. */
+    uint64_t persisted_due_ms;   /* 0 if no commit is pending. */
+    uint64_t due_ms;             /* The core's deadline since its last step; 0 if unknown. */
     uint64_t datagram_bytes, stream_bytes, records_written;
     uint64_t pods_started, pods_stopped, traces_fine;
     struct running_pod pods[RUNNING_PODS_MAX];

@@ -418,14 +418,12 @@ static uint64_t apply(size_t peer, const char *body)
                         body);
 }
 
-static void restart_cluster(size_t peers_count, bool accepts_minority_writes)
+static void restart_cluster(size_t peers_count)
 {
     cluster_fini(&c);
     cluster_init(&c, peers_count, 1000);
-    for (size_t i = 0; i < peers_count; i++) {
-        c.peers[i].accepts_minority_writes = accepts_minority_writes;
+    for (size_t i = 0; i < peers_count; i++)
         cluster_start(&c, i);
-    }
     (void)cluster_agree(&c, 10000);
     cluster_run(&c, SETTLED_MS);
 }
@@ -668,7 +666,7 @@ static uint32_t preferred_peers(void)
 /* None of the first three nodes has the newest version. */
 START_TEST(a_handover_asks_a_quorum_of_the_voters)
 {
-    restart_cluster(7, false);
+    restart_cluster(7);
     const uint32_t side = preferred_peers();
     first = coordinator_at(0);
     a = (size_t)__builtin_ctz(~side);
@@ -689,7 +687,7 @@ END_TEST
 /* The first three nodes and one more voter are a quorum without the previous coordinator. */
 START_TEST(a_handover_asks_the_previous_coordinator)
 {
-    restart_cluster(7, false);
+    restart_cluster(7);
     const uint32_t side = preferred_peers();
     first = coordinator_at(0);
     split(side, true);
@@ -710,7 +708,7 @@ END_TEST
  * a rival. */
 START_TEST(a_majority_includes_the_new_coordinator)
 {
-    restart_cluster(5, false);
+    restart_cluster(5);
     first = coordinator_at(0);
     cluster_kill(&c, first);
     cluster_run(&c, 10000 + SETTLED_MS);
@@ -748,7 +746,6 @@ END_TEST
 START_TEST(a_minority_resumes_no_deletion)
 {
     const struct core_request deletion = {.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED};
-    restart_cluster(3, true);
     create();
     ck_assert_int_eq(await(swap(a, "{\"n\":0}"), 20), ERROR_NONE);
     (void)cluster_agree(&c, 1000);
@@ -762,17 +759,6 @@ START_TEST(a_minority_resumes_no_deletion)
     ck_assert_int_eq(await(request, REJECT_MS), ERROR_NONE);
     cluster_run(&c, 20000);
     ck_assert(cluster_has(&c, b, KEY));
-}
-END_TEST
-
-START_TEST(a_setting_keeps_a_minority_available)
-{
-    restart_cluster(3, true);
-    create();
-    isolate(first, true);
-    ck_assert_int_eq(await(swap(a, "{\"n\":1}"), 6000), ERROR_NONE);
-    ck_assert_int_eq(await(swap(first, "{\"n\":2}"), 6000), ERROR_NONE);
-    heal_and_expect(first, "{\"n\":1}");
 }
 END_TEST
 
@@ -810,15 +796,20 @@ START_TEST(a_reset_of_the_voters_restores_writes)
 }
 END_TEST
 
-START_TEST(both_nodes_of_a_pair_stay_available_and_the_voter_wins)
+START_TEST(a_pair_follows_the_rule_of_larger_clusters)
 {
-    restart_cluster(2, false);
+    restart_cluster(2);
     ck_assert_int_eq(await(swap(0, "{}"), 20), ERROR_NONE);
     cluster_cut(&c, 0, 1, true);
     cluster_run(&c, 2 * REJECT_MS);
     const size_t voter = core_sees_majority(c.peers[0].core) ? 0 : 1;
     ck_assert_int_eq(await(swap(voter, "{\"n\":1}"), 20), ERROR_NONE);
-    ck_assert_int_eq(await(swap(1 - voter, "{\"n\":2}"), 20), ERROR_NONE);
+    uint64_t request = swap(1 - voter, "{\"n\":2}");
+    ck_assert_int_eq(await(request, 20), ERROR_UNAVAILABLE);
+    ck_assert_ptr_nonnull(strstr(cluster_response(&c, request)->text, "--off-for-good="));
+    request = apply(1 - voter, "{\"n\":2}");
+    ck_assert_int_eq(await(request, 210), ERROR_NONE);
+    ck_assert_ptr_nonnull(strstr(cluster_response(&c, request)->text, "majority"));
     cluster_cut(&c, 0, 1, false);
     (void)cluster_agree(&c, 20000);
     expect_body(1 - voter, "{\"n\":1}");
@@ -832,8 +823,8 @@ START_TEST(a_minority_write_that_has_lost_is_not_confirmed_in_the_same_term)
     const struct core_request request = {.verb = CORE_APPLY,
                                          .commit = CORE_COMMIT_PREFER_COORDINATED,
                                          .ack = CORE_ACK_MAJORITY,
+                                         .allows_minority = true,
                                          .ack_timeout_ms = 60000};
-    restart_cluster(3, true);
     create();
     for (size_t i = 0; i < 3; i++)
         isolate(i, true);
@@ -907,10 +898,9 @@ int main(void)
     tcase_add_test(tcase, a_majority_includes_the_new_coordinator);
     tcase_add_test(tcase, a_majority_does_not_need_the_disk_of_the_coordinator);
     tcase_add_test(tcase, a_minority_resumes_no_deletion);
-    tcase_add_test(tcase, a_setting_keeps_a_minority_available);
     tcase_add_test(tcase, safe_mode_deletes_without_a_majority);
     tcase_add_test(tcase, a_reset_of_the_voters_restores_writes);
-    tcase_add_test(tcase, both_nodes_of_a_pair_stay_available_and_the_voter_wins);
+    tcase_add_test(tcase, a_pair_follows_the_rule_of_larger_clusters);
     tcase_add_loop_test(tcase, a_minority_write_that_has_lost_is_not_confirmed_in_the_same_term, 0,
                         2);
     tcase_add_test(tcase, a_restarted_node_admits_no_charge_until_it_is_synchronized);

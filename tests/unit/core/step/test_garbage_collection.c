@@ -20,10 +20,8 @@ static struct cluster c;
 static void setup(void)
 {
     cluster_init(&c, 3, 1000);
-    for (size_t i = 0; i < 3; i++) {
-        c.peers[i].accepts_minority_writes = true; /* Several tests delete on an isolated node. */
+    for (size_t i = 0; i < 3; i++)
         cluster_start(&c, i);
-    }
     (void)cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
 }
@@ -354,6 +352,7 @@ static void finalize(size_t peer, const char *body)
                                  .request = {.id = ++c.requests,
                                              .verb = CORE_REPLACE,
                                              .commit = CORE_COMMIT_COORDINATED,
+                                             .allows_minority = true,
                                              .key = NAMESPACE,
                                              .body = {(const uint8_t *)body, strlen(body)}}});
     cluster_run(&c, 30000);
@@ -615,6 +614,7 @@ START_TEST(a_tombstone_that_is_proposed_again_spares_the_recreated_namespace)
                                  .request = {.id = ++c.requests,
                                              .verb = CORE_REPLACE,
                                              .commit = CORE_COMMIT_COORDINATED,
+                                             .allows_minority = true,
                                              .key = NAMESPACE,
                                              .body = {(const uint8_t *)body, strlen(body)}}});
     put(other, NAMESPACE, body);

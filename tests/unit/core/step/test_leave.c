@@ -1,10 +1,13 @@
-/* Tests that a node hands over its vote before it leaves (proto/registers.md 4.7). */
+/* Tests that a node hands over its vote before it leaves or shuts down (proto/registers.md 4.7). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/prng.h"
 #include "cluster.h"
+#include "shoal/majority.h"
+#include "shoal/shutdown.h"
 #include "shoal/volume_moves.h"
 
 static struct cluster c;
@@ -280,6 +283,85 @@ START_TEST(a_reset_demands_the_names_of_a_majority_that_could_return)
 }
 END_TEST
 
+START_TEST(a_running_voter_is_not_taken_over)
+{
+    start(2);
+    ck_assert_int_eq(reset_voters(1, "")->code, ERROR_CONFLICT);
+}
+END_TEST
+
+static void shut_down(size_t peer)
+{
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_SHUTDOWN});
+    for (int i = 0; i < 15000 && !core_shutdown_is_done(c.peers[peer].core); i++)
+        cluster_run(&c, 1);
+    ck_assert(core_shutdown_is_done(c.peers[peer].core));
+    cluster_kill(&c, peer);
+}
+
+/* The successor has only just started. If `_i` is set, it is also cordoned. */
+START_TEST(a_shutdown_hands_over_the_vote)
+{
+    start(2);
+    ck_assert(core_is_voter(c.peers[0].core));
+    shut_down(1);
+    ck_assert_int_eq(create_register(0), ERROR_NONE);
+    c.peers[1].cordoned = _i;
+    cluster_start(&c, 1);
+    cluster_run(&c, 1000);
+    shut_down(0);
+    ck_assert_int_eq(create_register(1), ERROR_CONFLICT);
+    cluster_run(&c, 5000);
+    shut_down(1);
+}
+END_TEST
+
+static void set_metadata(size_t peer, bool is_cordoned, bool is_unhealthy)
+{
+    struct wire_taint taint = {.name = bytes_of_string("node.kubernetes.io/not-ready"),
+                               .effect = bytes_of_string("NoSchedule")};
+    struct core_member self;
+    buf_auto_t encoded = BUF_INIT;
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
+    struct wire_member record = *self.record;
+    record.unschedulable = is_cordoned;
+    record.taints = &taint;
+    record.taints_count = is_unhealthy;
+    wire_member_encode(&record, &encoded);
+    cluster_step(&c, peer,
+                 &(struct event){.kind = EVENT_NODE_METADATA, .payload = bytes_of_buf(&encoded)});
+}
+
+START_TEST(a_cordon_moves_the_vote_only_to_a_fit_node)
+{
+    start(2);
+    set_metadata(1, _i == 1, _i == 2);
+    set_metadata(0, true, false);
+    cluster_run(&c, 4000);
+    ck_assert(core_is_voter(c.peers[_i == 0].core));
+}
+END_TEST
+
+START_TEST(a_dead_node_does_not_reduce_the_voters)
+{
+    struct core_voter voters[CORE_VOTERS_MAX];
+    start(3);
+    cluster_kill(&c, 2);
+    cluster_run(&c, 400000);
+    ck_assert_uint_eq(core_voters(c.peers[0].core, voters), 3);
+    ck_assert(voters[0].is_essential && !voters[0].hands_over && !voters[2].is_essential);
+}
+END_TEST
+
+START_TEST(only_two_nodes_get_a_notice)
+{
+    buf_auto_t notice = BUF_INIT;
+    start((size_t)_i);
+    core_voter_notice(c.peers[0].core, &notice);
+    ck_assert((notice.size_bytes > 0) == (_i == 2));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/leave");
@@ -296,6 +378,11 @@ int main(void)
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
     tcase_add_loop_test(tcase, no_departure_loses_registers, 0, 3);
+    tcase_add_test(tcase, a_running_voter_is_not_taken_over);
+    tcase_add_loop_test(tcase, a_shutdown_hands_over_the_vote, 0, 2);
+    tcase_add_loop_test(tcase, a_cordon_moves_the_vote_only_to_a_fit_node, 0, 3);
+    tcase_add_test(tcase, a_dead_node_does_not_reduce_the_voters);
+    tcase_add_loop_test(tcase, only_two_nodes_get_a_notice, 1, 4);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");

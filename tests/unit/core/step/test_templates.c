@@ -147,10 +147,8 @@ static void setup(void)
     kind = &kinds[0];
     cluster_init(&c, 3, 1000);
     c.pods_run = c.peers[LATE].cordoned = true;
-    for (size_t i = 0; i < LATE; i++) {
-        c.peers[i].accepts_minority_writes = true;
+    for (size_t i = 0; i < LATE; i++)
         cluster_start(&c, i);
-    }
     cluster_run(&c, 20000);
 }
 

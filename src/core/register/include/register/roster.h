@@ -67,12 +67,21 @@ uint32_t register_quorum_count(uint32_t mask);
 
 /* ---- Choosing voters (proto/registers.md 4.3) */
 
+/* A voter hands its vote to a member with a lower value. If there is none, it keeps the vote. */
+enum register_handicap {
+    REGISTER_FIT,
+    REGISTER_CORDONED,
+    REGISTER_STOPPING, /* Only the voter itself knows this. Also an unhealthy non-voter. */
+    REGISTER_ABSENT,   /* Down for longer than a reboot takes. */
+};
+
 struct register_member {
     uint64_t node;
     uint64_t zone_hash; /* 0 if there is no roster. */
     bool live;          /* Alive in this node's view. */
     bool stable;        /* The member has been alive long enough to vote. */
-    bool gone; /* The member is leaving, has left, or has been dead long enough to lose its vote. */
+    bool gone;          /* The member is leaving, has left, or was removed or reinstalled. */
+    enum register_handicap handicap;
 };
 
 /* Computes the desired voters from `members`, which is in node ID order, and returns their count.

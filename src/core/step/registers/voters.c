@@ -1,0 +1,157 @@
+#include "voters.h"
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/memory_auto.h"
+#include "shoal/majority.h"
+
+/* A voter is replaced after being down for this long, which outlasts a reboot. */
+#define VOTER_ABSENT_MS 300000
+/* After this time, a node counts as up to date even if constant writes keep its digest different.
+ */
+#define VOTER_CATCH_UP_MS 30000
+
+static bool has_not_ready_taint(const struct wire_member *record)
+{
+    for (size_t i = 0; i < record->taints_count; i++)
+        if (bytes_equal_string(record->taints[i].name, "node.kubernetes.io/not-ready"))
+            return true;
+    return false;
+}
+
+static struct register_member describe_member(const struct core *core,
+                                              const struct member_view *view)
+{
+    const uint64_t for_ms = core->now.boot_ms - view->since_boot_ms;
+    const struct bytes zone = view->record->zone;
+    const bool live = is_live_status(view->status);
+    const bool votes = register_roster_is_voter(registers_roster(core->registers), view->node);
+    struct register_member member = {
+        .node = view->node,
+        .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
+        .live = live,
+        .stable = view->status == MEMBER_ALIVE && for_ms >= VOTER_STABLE_MS,
+        .gone = view->status == MEMBER_LEFT || (live && leaving_is_announced(view->record)) ||
+                (!live && votes && swim_has_successor(core, view, VOTER_STABLE_MS)),
+    };
+    if (!live && for_ms >= VOTER_ABSENT_MS)
+        member.handicap = REGISTER_ABSENT;
+    else if (votes ? view->self && core->shutdown.step == SHUTDOWN_MOVING_VOTE
+                   : has_not_ready_taint(view->record))
+        member.handicap = REGISTER_STOPPING;
+    else if (view->record->unschedulable)
+        member.handicap = REGISTER_CORDONED;
+    return member;
+}
+
+/* The only voter may have the only copy of a write. And no lease is renewed while its vote moves to
+ * a node that cannot write to its disk, so a mere cordon does not risk that. */
+static void check_sole_successor(const struct core *core, const struct member_view *view,
+                                 struct register_member *member)
+{
+    struct wire_node_status space;
+    const struct wire_node_status *status =
+        store_node_status_transient(core->store, view->node, &space);
+    boot_ms_t equal_boot_ms = 0, differs_boot_ms = 0;
+    digests_seen(core, view->node, &equal_boot_ms, &differs_boot_ms);
+    if (equal_boot_ms < view->since_boot_ms &&
+        core->now.boot_ms < view->since_boot_ms + VOTER_CATCH_UP_MS)
+        member->stable = false;
+    if (status != NULL && status->pressure.size_bytes > 0 && member->handicap == REGISTER_FIT)
+        member->handicap = REGISTER_CORDONED;
+}
+
+static void describe_members(const struct core *core, struct register_member *ret_members)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    const bool is_pair = roster->voters_count == 1 && member_live_count(core->members) == 2;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        ret_members[i] = describe_member(core, &view);
+        if (is_pair && view.node != roster->voters[0])
+            check_sole_successor(core, &view, &ret_members[i]);
+    }
+}
+
+const struct register_member *voters_list_members(void *context, size_t *ret_count)
+{
+    struct core *core = context;
+    const struct register_roster *roster = registers_roster(core->registers);
+    const size_t count = member_count(core->members);
+    if (count > core->voter_candidates_capacity) {
+        core->voter_candidates_capacity = count * 2;
+        core->voter_candidates =
+            mem_realloc(core->voter_candidates, core->voter_candidates_capacity,
+                        sizeof(*core->voter_candidates));
+    }
+    describe_members(core, core->voter_candidates);
+    /* New nodes that have only met each other must not create a second roster. */
+    *ret_count = core->bootstrap.pending && roster->epoch == 0 ? 0 : count;
+    return core->voter_candidates;
+}
+
+/* Returns true if the live voters other than `node`, which may be 0, are a majority. */
+static bool has_majority_without(const struct core *core, uint64_t node)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    size_t count = 0;
+    for (size_t i = 0; i < roster->voters_count; i++)
+        count += roster->voters[i] != node && member_is_live(core->members, roster->voters[i]);
+    return 2 * count > roster->voters_count;
+}
+
+bool voters_depend_on(const struct core *core, uint64_t node)
+{
+    return member_live_count(core->members) > 1 && has_majority_without(core, 0) &&
+           !has_majority_without(core, node);
+}
+
+/* Anticipates the cordon, which gossip may not have delivered, and that live nodes become stable.
+ */
+bool voters_can_replace(const struct core *core, uint64_t node)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    struct register_roster planned = {.voters_count = 0};
+    const size_t count = member_count(core->members);
+    MEM_AUTO struct register_member *members = MEM_NEW_ARRAY(struct register_member, count);
+    describe_members(core, members);
+    for (size_t i = 0; i < count; i++) {
+        struct register_member *member = &members[i];
+        member->stable = member->live;
+        if (member->node == node && member->handicap == REGISTER_FIT)
+            member->handicap = REGISTER_CORDONED;
+    }
+    planned.voters_count = register_roster_plan(roster, members, count, planned.voters);
+    /* In a new cluster, the first node keeps its vote, but the others are about to get theirs. */
+    return has_majority_without(core, 0) &&
+           (roster->next_count > 0 || planned.voters_count > roster->voters_count ||
+            !register_roster_is_voter(&planned, node));
+}
+
+size_t core_voters(const struct core *core, struct core_voter ret_voters[static CORE_VOTERS_MAX])
+{
+    _Static_assert(CORE_VOTERS_MAX == ROSTER_TARGETS_MAX, "every voter must fit");
+    struct register_quorum quorum;
+    register_quorum_of(registers_roster(core->registers), false, &quorum);
+    for (size_t i = 0; i < quorum.targets_count; i++)
+        ret_voters[i] =
+            (struct core_voter){.node = quorum.targets[i],
+                                .hands_over = voters_can_replace(core, quorum.targets[i]),
+                                .is_essential = voters_depend_on(core, quorum.targets[i])};
+    return quorum.targets_count;
+}
+
+void core_voter_notice(const struct core *core, struct buf *notice)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    struct member_view voter;
+    if (roster->voters_count == 1 && core->expected_count == 2 &&
+        member_find(core->members, roster->voters[0], &voter))
+        buf_printf(notice,
+                   "%.*s is the only voter of two nodes. If it fails, Deployments keep serving and "
+                   "healing, but "
+                   "pods with leases (such as StatefulSets) stop and most writes are rejected. A "
+                   "third node avoids that.",
+                   (int)voter.record->name.size_bytes, (const char *)voter.record->name.data);
+}

@@ -1,0 +1,17 @@
+/* Which members should vote, and what depends on each voter (proto/registers.md 4.3). */
+#ifndef SHOAL_STEP_REGISTERS_VOTERS_H
+#define SHOAL_STEP_REGISTERS_VOTERS_H
+
+#include "core_internal.h"
+
+/* A node gets a vote after it has been up for this long, which outlasts agent startup and flapping
+ * links. */
+#define VOTER_STABLE_MS 5000
+
+/* Implements `register_output.members`. */
+const struct register_member *voters_list_members(void *context, size_t *ret_count);
+/* These compute `hands_over` and `is_essential` of `struct core_voter`. */
+bool voters_can_replace(const struct core *core, uint64_t node);
+bool voters_depend_on(const struct core *core, uint64_t node);
+
+#endif
