@@ -10,7 +10,8 @@
 - Informers list in pages, watch, and move to a random socket for each request.
 
 MINORITY_FILE has a line "SOCKET BEGIN END", in seconds since the epoch, for each time that a node was cut off from the
-majority. Without ack=majority, the writes that it acknowledged then may be lost. All others must be in the final state.
+majority. Without ack=majority, the writes that it acknowledged then may be lost, unless there are only two nodes.
+All others must be in the final state.
 
 `leave` watches an isolated node for SECONDS, and then resumes on a node of the other side.
 
@@ -271,7 +272,7 @@ def run(namespace, ack, minority_file, *sockets):
     state = await_agreement(history)
     with open(minority_file) as lines:
         periods = [(socket, float(begin), float(end)) for socket, begin, end in map(str.split, lines)]
-    counts = check_writes(history, state, periods, ack != "majority")
+    counts = check_writes(history, state, periods, ack != "majority" and len(sockets) > 2)
     for informer in informers:
         informer.catch_up(random.choice(sockets))
         counts.update(informer.counts)
