@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "csi_internal.h"
+#include "pool/child.h"
 #include "records.h"
 
 /* The kubelet waits for up to 2 minutes, which a pod spends idle once its driver has recovered. */
@@ -126,7 +127,7 @@ void csi_close(struct csi *csi)
     while (csi->writes_count > 0)
         (void)uv_run(csi->options.loop, UV_RUN_ONCE);
     csi_volumes_free(csi);
-    csi_group_tasks_free(csi);
+    pool_children_close(csi->options.loop, csi_set_group);
     uv_close((uv_handle_t *)&csi->timer, on_timer_closed);
 }
 

@@ -82,14 +82,13 @@ struct csi_volume {
     const struct csi_operation *operation;
     struct csi_mount *mount;
     struct grpc_connection *call;
-    struct csi_group_task *group_task;
+    struct pool_child *group_task;
 };
 
 struct csi {
     struct csi_options options;
     LIST_HEAD(, csi_plugin) plugins; /* The newest is first. */
     LIST_HEAD(, csi_volume) volumes;
-    LIST_HEAD(, csi_group_task) group_tasks;
     size_t writes_count; /* Threads that write or remove a record. */
     uv_timer_t timer;
     uv_fs_event_t watch;
@@ -131,14 +130,10 @@ const char *csi_operation_name(const struct csi_volume *volume);
 
 /* set_group.c */
 
-/* Applies fsGroup to the mount at `path`, and calls `done` with 0 or an errno. Returns NULL with
- * errno if it cannot start. */
-struct csi_group_task *csi_group_task_start(struct csi *csi, const char *path, gid_t group,
-                                            void (*done)(void *user, int errnum), void *user);
+/* Applies fsGroup to the current mount of a `struct csi_volume`, in a child process. Returns 0 or
+ * an errno. */
+int csi_set_group(void *context);
 /* Returns true if the file system does not allow the change, so that a retry is of no use. */
 bool csi_group_is_refused(int errnum);
-/* Kills the process. `done` is not called. */
-void csi_group_task_cancel(struct csi_group_task *task);
-void csi_group_tasks_free(struct csi *csi);
 
 #endif

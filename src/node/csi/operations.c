@@ -9,6 +9,7 @@
 #include "csi_internal.h"
 #include "messages.h"
 #include "model/encoding/json_field.h"
+#include "pool/child.h"
 #include "pool/pool.h"
 #include "records.h"
 
@@ -261,9 +262,8 @@ static void start_set_group(struct csi_volume *volume, const json_t *driver)
         on_group_set(volume, 0);
         return;
     }
-    volume->group_task = csi_group_task_start(volume->csi, mount->target.path,
-                                              (gid_t)field_number(mount->request, "fsGroup", 0),
-                                              on_group_set, volume);
+    volume->group_task =
+        pool_child_start(volume->csi->options.loop, csi_set_group, on_group_set, volume);
     if (volume->group_task == NULL)
         on_group_set(volume, errno);
 }
@@ -336,7 +336,7 @@ void csi_operation_start_next(struct csi_volume *volume)
     struct csi_mount *mount;
     bool has_targets = false;
     if (volume->group_task != NULL && !volume->mount->is_needed) {
-        csi_group_task_cancel(volume->group_task);
+        pool_child_cancel(volume->group_task);
         finish_operation(volume, NULL);
     }
     if (volume->operation != NULL)

@@ -20,7 +20,7 @@
 static const size_t threads_max[POOL_QUEUES_COUNT] = {
     [POOL_STORE] = 1,      [POOL_PODS] = 1,    [POOL_POD_WRITES] = 1, [POOL_VOLUMES] = 1,
     [POOL_BACKGROUND] = 1, [POOL_NETWORK] = 4, [POOL_NET_PROBES] = 4, [POOL_DISK] = 2,
-    [POOL_BACKUPS] = 1,    [POOL_CRYPTO] = 4,  [POOL_AUDIT] = 1,
+    [POOL_BACKUPS] = 1,    [POOL_CRYPTO] = 4,  [POOL_AUDIT] = 1,      [POOL_HEALTH] = 1,
 };
 
 struct pool_task {
@@ -40,6 +40,7 @@ struct queue {
     pthread_cond_t has_work;
     size_t threads_count;
     size_t tasks_count; /* Waiting or running. */
+    uint64_t finished_count;
 };
 
 /* Returns tasks to an event loop. It exists while that loop has tasks. */
@@ -105,6 +106,7 @@ static void *serve_queue(void *context)
         task->run(task->context);
         lock();
         queue->tasks_count--;
+        queue->finished_count++;
         hand_back(task);
     }
     return NULL;
@@ -290,4 +292,13 @@ void pool_flush(uv_loop_t *loop, enum pool_queue queue)
     unlock();
     while (complete_one(loop, &pool.queues[queue]))
         continue;
+}
+
+uint64_t pool_progress(enum pool_queue queue)
+{
+    lock();
+    const struct queue *state = &pool.queues[queue];
+    const uint64_t progress = state->tasks_count > 0 ? state->finished_count + 1 : 0;
+    unlock();
+    return progress;
 }

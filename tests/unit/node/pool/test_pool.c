@@ -96,6 +96,22 @@ START_TEST(a_queue_with_one_thread_keeps_the_order)
 }
 END_TEST
 
+START_TEST(progress_counts_finished_tasks_and_not_waiting_ones)
+{
+    ck_assert_uint_eq(pool_progress(POOL_PODS), 0);
+    struct pool_task *first = pool_start(POOL_PODS, wait_at_gate, NULL);
+    const uint64_t blocked = pool_progress(POOL_PODS);
+    struct pool_task *second = pool_start(POOL_PODS, wait_at_gate, NULL);
+    ck_assert(blocked != 0 && pool_progress(POOL_PODS) == blocked);
+    open_gate(NULL);
+    pool_wait(first);
+    ck_assert_uint_gt(pool_progress(POOL_PODS), blocked);
+    open_gate(NULL);
+    pool_wait(second);
+    ck_assert_uint_eq(pool_progress(POOL_PODS), 0);
+}
+END_TEST
+
 START_TEST(a_busy_queue_adds_threads)
 {
     pool_submit(&loop, POOL_DISK, wait_at_gate, count_done, NULL);
@@ -177,6 +193,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, set_up, tear_down);
     tcase_add_loop_test(tcase, a_queue_runs_while_all_others_are_blocked, 0, POOL_QUEUES_COUNT);
     tcase_add_test(tcase, a_queue_with_one_thread_keeps_the_order);
+    tcase_add_test(tcase, progress_counts_finished_tasks_and_not_waiting_ones);
     tcase_add_test(tcase, a_busy_queue_adds_threads);
     tcase_add_test(tcase, a_flush_completes_only_its_queue);
     tcase_add_test(tcase, threads_have_their_priority_and_receive_only_faults);

@@ -22,6 +22,7 @@ enum pool_queue {
     POOL_BACKUPS,    /* Copies the cluster state for a backup. One thread. */
     POOL_CRYPTO,     /* Encrypts and decrypts bulk transfers. */
     POOL_AUDIT,      /* Appends to the audit log. One thread. */
+    POOL_HEALTH,     /* Checks that the disk works. One thread. */
     POOL_QUEUES_COUNT,
 };
 
@@ -38,6 +39,9 @@ bool pool_spawn(uv_loop_t *loop, pool_function run, pool_function done, void *co
 void pool_set_low_priority(bool is_low);
 /* Blocks until the queue is idle, and calls the outstanding `done` functions of its tasks. */
 void pool_flush(uv_loop_t *loop, enum pool_queue queue);
+/* Returns 0 if the queue is idle, or else a number that changes whenever one of its tasks has run.
+ */
+uint64_t pool_progress(enum pool_queue queue);
 
 struct pool_task;
 
