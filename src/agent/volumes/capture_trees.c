@@ -30,14 +30,14 @@ int capture_source_find(const struct agent *agent, struct capture_source *source
         return error->code != ERROR_NONE
                    ? -1
                    : error_set(error, ERROR_NOT_FOUND, "the PVC has no data yet");
-    bool is_supported =
-        json_is_string(data) &&
-        (allows_host_path || volume_find(agent->options->data_dir, bound.binding.volume, &path));
+    const bool is_managed = volume_find(agent->options->data_dir, bound.binding.volume, &path);
+    const bool is_supported = json_is_string(data) && (allows_host_path || is_managed);
     if (is_supported) {
         mem_free(source->path);
         source->path = mem_strdup(json_text(data));
         source->binding_hlc = bound.version.hlc;
-        source->filesystem_id = volume_fs_of(AT_FDCWD, source->path);
+        /* A host path could block the event loop. */
+        source->filesystem_id = is_managed ? volume_fs_of(AT_FDCWD, source->path) : 0;
     }
     return is_supported ? 0
                         : error_set(error, ERROR_UNSUPPORTED,

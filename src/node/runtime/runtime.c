@@ -19,6 +19,7 @@
 #include "runtime_internal.h"
 #include "shim/protocol.h"
 #include "shim_client/connect.h"
+#include "storage/host_paths.h"
 
 #define LOG_FILE_BYTES_DEFAULT (UINT64_C(10) << 20)
 #define LOG_FILE_BYTES_MIN                                                                         \
@@ -80,6 +81,7 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     ASSERT(runtime->client == NULL);
     runtime->client = shim_client_new(runtime->loop, link->fd, &callbacks);
     runtime->open_handles++;
+    runtime->pongs_count = runtime->pings_count;
     (void)snprintf(runtime->build, sizeof(runtime->build), "%s", link->own_build);
     runtime->is_shim_outdated = strcmp(link->build, link->own_build) != 0;
     if (runtime->is_shim_outdated)
@@ -442,6 +444,7 @@ void runtime_close(struct runtime *runtime)
     worker_close(&runtime->volume_worker);
     while ((pod = RB_ROOT(&runtime->pods)) != NULL)
         managed_pod_free(pod);
+    host_paths_close(runtime);
     deadline_cancel(&runtime->deadlines, &runtime->dirty_timer);
     deadline_cancel(&runtime->deadlines, &runtime->link_retry);
     deadline_cancel(&runtime->deadlines, &runtime->adopt_timer);
@@ -541,7 +544,8 @@ void runtime_each_active_pod(struct runtime *runtime,
 {
     struct managed_pod *pod;
     RB_FOREACH (pod, pod_tree, &runtime->pods)
-        if (!pod->gone && pod->stage != POD_REST && !visit(context, &pod->spec))
+        if (!pod->gone && pod->stage != POD_REST && pod->cut != CUT_EXITED &&
+            !visit(context, &pod->spec))
             return;
 }
 

@@ -40,6 +40,8 @@
 #define RUNTIME_SHIM_IDLE_MS      60000
 /* A start that takes longer than this is slow enough for users to want to see its progress. */
 #define RUNTIME_TRANSIENT_MS_MAX 1000
+/* After this long, the status names the paths for which a start may be waiting. */
+#define RUNTIME_SLOW_PATH_MS 3000
 /* Delay before an idle agent prepares the runtime for pods. It lets agents that start together
  * discover each other first. */
 #define RUNTIME_WARM_UP_MS     5000
@@ -107,6 +109,7 @@ struct managed_container {
     /* Why the container is waiting; "" to derive that from `stage`. */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    bool is_launch_slow;
     enum stop_stage stop;
     bool awaits_handler;       /* The stop signal was sent while the process had no handler. */
     uint64_t stop_deadline_ms; /* In event loop time. */
@@ -152,7 +155,9 @@ struct managed_pod {
     /* The IP to release once the network namespace is destroyed. After the pod's first worker job,
      * only the worker thread may access it. */
     struct address worker_address;
-    struct volume_job *volume_job; /* Posted and not yet done; may be NULL. */
+    struct volume_job *volume_job;                /* Posted and not yet done; may be NULL. */
+    struct host_paths *host_paths;                /* Likewise. */
+    enum { CUT_NOT, CUT_KILLED, CUT_EXITED } cut; /* See runtime_cut_off_pod(). */
     pid_t pause_pid;
     struct deadline timer;
     uint32_t retry_ms;
@@ -228,6 +233,7 @@ struct runtime {
     struct deadlines deadlines;
     struct shim_client *client; /* NULL while there is no shim, as before the first pod. */
     bool link_running;          /* A job is connecting to the shim. */
+    uint64_t pings_count, pongs_count;
     struct deadline link_retry;
     struct retired_pods *retired;
     struct pod_tree pods;
@@ -429,6 +435,8 @@ void probes_note_freeze(struct managed_container *container);
 /* lifecycle/freeze.c */
 /* Fails the freezes of the volumes that this starting pod writes to. */
 void freeze_check_start(const struct managed_pod *pod);
+/* Fails the freezes that are past their deadline and still wait for the shim. */
+void freeze_fail_unanswered(struct runtime *runtime);
 /* Thaws a pod that the previous agent may have left frozen. */
 void freeze_thaw_adopted(const struct managed_pod *pod);
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <libcgroup.h>
+#include <signal.h>
 #include <sys/stat.h>
 
 #include "freezer.h"
@@ -28,6 +29,21 @@ static void kill_group(const struct groups *groups, const char *name)
     char path[GROUPS_PATH_BYTES];
     snprintf(path, sizeof(path), "%s/%s", groups_any_mount(groups), name);
     groups_kill(path, name);
+}
+
+int groups_kill_pod(const struct groups *groups, const char *pod_id)
+{
+    char name[GROUPS_NAME_BYTES_MAX], path[GROUPS_PATH_BYTES];
+    if (!groups->is_open || groups->hierarchies_count == 0)
+        return -1;
+    groups_name(groups, pod_id, NULL, name);
+    snprintf(path, sizeof(path), "%s/%s", groups_any_mount(groups), name);
+    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) /* Without file descriptors, the cgroup would seem empty. */
+        return errno == ENOENT ? 0 : -1;
+    fd_close(fd);
+    groups_kill(path, name);
+    return (int)groups_signal(path, name, SIGKILL);
 }
 
 struct remove_walk {

@@ -117,5 +117,8 @@ bool groups_freezer_directory(const struct groups *groups, const char *pod_id, c
 /* Formats a cgroup's directory for `controller`. Returns false if the controller is not mounted. */
 bool groups_directory(const struct groups *groups, const char *controller, const char *pod_id,
                       const char *leaf, char *path, size_t size_bytes, bool *ret_v2);
+/* Sends SIGKILL to the pod's processes. Returns how many still exist, or -1 if that is unknown. Any
+ * thread may call it. */
+int groups_kill_pod(const struct groups *groups, const char *pod_id);
 
 #endif

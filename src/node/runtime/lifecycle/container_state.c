@@ -7,8 +7,10 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
+#include "storage/host_paths.h"
 
 #define CALLER_POLL_MS 200
 
@@ -140,7 +142,8 @@ void container_prepared(struct managed_container *container, uint32_t epoch, str
     } else if (container->epoch == epoch) {
         container->stage = CONTAINER_LAUNCH;
         call_start_container(container, launch);
-        deadline_set(&runtime_of(container)->deadlines, &container->timer, RUNTIME_START_MS_MAX);
+        container->is_launch_slow = false;
+        deadline_set(&runtime_of(container)->deadlines, &container->timer, RUNTIME_SLOW_PATH_MS);
     }
     buf_fini(launch);
 }
@@ -151,6 +154,7 @@ void container_set_running(struct managed_container *container, pid_t pid,
     if (container->stage != CONTAINER_LAUNCH)
         return;
     container->stage = CONTAINER_RUN;
+    container->message[0] = 0;
     meter_restart(&container->meter);
     if (pid > 0)
         container->pid = pid;
@@ -180,6 +184,7 @@ void container_on_exited(struct managed_container *container, const struct conta
     container->end = *end;
     container->end.killed_by_us = killed_by_us;
     container->stage = CONTAINER_FINISH;
+    deadline_set(&runtime_of(container)->deadlines, &container->timer, RUNTIME_TRANSIENT_MS_MAX);
     job_finish_container(container);
 }
 
@@ -250,6 +255,7 @@ void container_finished(struct managed_container *container, uint32_t epoch, boo
     struct managed_pod *pod = container->pod;
     if (container->epoch != epoch)
         return;
+    deadline_cancel(&runtime_of(container)->deadlines, &container->timer);
     record_exit(container, had_oom_kills, last_line);
     bool again = runs_again(container);
     uint32_t delay_ms = 0;
@@ -325,6 +331,23 @@ void container_on_lost(struct managed_container *container, const char *why)
     container->message[0] = 0;
 }
 
+static void on_slow_launch(struct managed_container *container)
+{
+    host_paths_blame(container->pod, container_spec(container), container->message);
+    managed_pod_mark_dirty(container->pod);
+    if (!container->is_launch_slow) {
+        container->is_launch_slow = true;
+        deadline_set(&runtime_of(container)->deadlines, &container->timer,
+                     RUNTIME_START_MS_MAX - RUNTIME_SLOW_PATH_MS);
+        return;
+    }
+    snprintf(container->stop_reason, sizeof(container->stop_reason),
+             "the program did not start within %d s%s%.200s", RUNTIME_START_MS_MAX / 1000,
+             container->message[0] != 0 ? "; " : "", container->message);
+    utf8_repair(container->stop_reason);
+    call_signal(container, SIGKILL);
+}
+
 static void on_timer(void *user)
 {
     struct managed_container *container = user;
@@ -335,13 +358,13 @@ static void on_timer(void *user)
             container_start(container);
         return;
     case CONTAINER_LAUNCH:
-        if (container->stop != STOP_NOT) {
+        if (container->stop != STOP_NOT)
             container_stop_expired(container);
-            return;
-        }
-        snprintf(container->stop_reason, sizeof(container->stop_reason),
-                 "the program did not start within %d s", RUNTIME_START_MS_MAX / 1000);
-        call_signal(container, SIGKILL);
+        else
+            on_slow_launch(container);
+        return;
+    case CONTAINER_FINISH: /* The pod must not stay Ready while the worker is busy. */
+        managed_pod_mark_dirty(container->pod);
         return;
     case CONTAINER_RUN:
         container_stop_expired(container);

@@ -135,6 +135,21 @@ static void on_reply(void *user, const struct shim_message *reply, const struct 
         report_requested(freeze);
 }
 
+void freeze_fail_unanswered(struct runtime *runtime)
+{
+    struct runtime_freeze *freeze;
+    LIST_FOREACH (freeze, &runtime->freezes, in_runtime) {
+        if (freeze->unanswered_count == 0 || runtime->client == NULL ||
+            clock_ms(CLOCK_BOOTTIME) < freeze->deadline_boot_ms)
+            continue;
+        for (size_t i = 0; i < freeze->pods_count; i++)
+            shim_client_forget(runtime->client, &freeze->pods[i]);
+        freeze->unanswered_count = 0;
+        (void)error_set(&freeze->request_error, ERROR_UNAVAILABLE, "the shim does not respond");
+        deadline_set(&runtime->deadlines, &freeze->timer, 0);
+    }
+}
+
 static void request(struct runtime_freeze *freeze, struct frozen_pod *frozen)
 {
     struct managed_pod *pod = runtime_find(freeze->runtime, frozen->id);
@@ -156,7 +171,7 @@ int runtime_freeze_begin(struct runtime *runtime, const struct runtime_freeze_op
     *freeze = (struct runtime_freeze){.runtime = runtime, .options = *options};
     RB_FOREACH (pod, pod_tree, &runtime->pods) {
         if (pod->gone || pod->stage == POD_REST || pod->stage == POD_RETRY ||
-            !is_writer(freeze, pod) || add_pod(freeze, pod, error) == 0)
+            pod->cut == CUT_EXITED || !is_writer(freeze, pod) || add_pod(freeze, pod, error) == 0)
             continue;
         mem_free(freeze->pods);
         mem_free(freeze);

@@ -9,6 +9,7 @@
 #include "os/clock.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
+#include "storage/host_paths.h"
 
 /* Grace period of an evicted pod. Short, as in the kubelet, because the pod keeps filling the disk
  * or the memory until it stops. */
@@ -72,6 +73,7 @@ void managed_pod_free(struct managed_pod *pod)
 {
     struct runtime *runtime = pod->runtime;
     sessions_pod_gone(pod);
+    host_paths_cancel(pod);
     volume_job_cancel(pod);
     for (size_t i = 0; i < pod->spec.containers_count; i++)
         container_fini(&pod->containers[i]);
@@ -121,6 +123,16 @@ static void sandbox_failed(struct managed_pod *pod, const struct error *error)
     managed_pod_clear(pod);
 }
 
+static void on_host_paths(struct managed_pod *pod, const struct error *error)
+{
+    if (error != NULL) {
+        sandbox_failed(pod, error);
+        return;
+    }
+    pod->stage = POD_PAUSE;
+    call_start_pod(pod);
+}
+
 void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct error *error)
 {
     if (pod->epoch != epoch)
@@ -131,8 +143,7 @@ void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct 
         return;
     }
     pod->stored = true;
-    pod->stage = POD_PAUSE;
-    call_start_pod(pod);
+    host_paths_begin(pod, on_host_paths);
 }
 
 /* Returns true if the network can be attached as soon as the pause process is cloned. With a user
@@ -309,6 +320,7 @@ void managed_pod_clear(struct managed_pod *pod)
 {
     pod->stage = POD_CLEAR;
     pod->epoch++;
+    host_paths_cancel(pod);
     volume_job_cancel(pod);
     deadline_cancel(&pod->runtime->deadlines, &pod->timer);
     managed_pod_mark_dirty(pod);
@@ -334,7 +346,7 @@ void managed_pod_cleared(struct managed_pod *pod, bool busy, bool discarded,
                          const struct error *error)
 {
     ASSERT(pod->stage == POD_CLEAR);
-    if (error != NULL)
+    if (error != NULL && pod->cut == CUT_NOT) /* Otherwise the node has reported its fault. */
         runtime_problem(pod->runtime, pod->spec.id, error);
     if (busy || error != NULL) {
         pod->retry_ms = doubled(pod->retry_ms, RUNTIME_CLEAR_RETRY_MS, RUNTIME_CLEAR_RETRY_MAX);

@@ -2,18 +2,13 @@
  * number of files, so they have their own thread. On the main worker they would delay the starts
  * and exec probes of all other pods. The single thread also keeps two pods from seeding one volume
  * at once. */
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <sys/stat.h>
-
 #include "base/memory.h"
 #include "common/arena.h"
-#include "dirtree/dirtree.h"
 #include "file_copy.h"
-#include "os/file.h"
+#include "host_paths.h"
 #include "runtime_internal.h"
 #include "seed.h"
 
@@ -33,14 +28,6 @@ struct volume_job {
     size_t group_paths_count;
     struct error error;
 };
-
-/* Returns true if the volume's root already has the group. New files inherit it, so the rest is not
- * checked (Kubernetes, fsGroupChangePolicy: OnRootMismatch). */
-static bool has_group(const char *path, gid_t group)
-{
-    struct stat status;
-    return stat(path, &status) == 0 && status.st_gid == group && (status.st_mode & S_ISGID) != 0;
-}
 
 static const char *copy_pod_path(struct volume_job *job, const char *rest)
 {
@@ -119,18 +106,9 @@ static void add_volume(struct volume_job *job, const struct runtime_volume *volu
         add_seed(job, &spec->containers[i], volume->name, path);
     for (size_t i = 0; i < spec->containers_count; i++)
         add_copies(job, &spec->containers[i], volume->name, path);
-    if (spec->has_fs_group && (needs_seed || !has_group(path, spec->fs_group)))
+    if (spec->has_fs_group && !host_path_is_foreign(job->pod, volume) &&
+        (needs_seed || !host_path_has_group(path, spec->fs_group)))
         job->group_paths[job->group_paths_count++] = path;
-}
-
-static int apply_group(const char *path, gid_t group, struct error *error)
-{
-    if (has_group(path, group))
-        return 0; /* An earlier job handled this volume. */
-    fd_auto_t fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd < 0 || dirtree_set_group(fd, group) < 0
-               ? error_set_errno(error, errno, "volume %s: cannot apply fsGroup %u", path, group)
-               : 0;
 }
 
 /* A canceled job takes no further step, because its volumes may serve another pod by now. */
@@ -147,7 +125,7 @@ static void run(struct worker_job *worker_job)
     for (size_t i = 0; i < job->copies_count && should_continue(job); i++)
         (void)file_copy_run(&job->copies[i], &job->error);
     for (size_t i = 0; i < job->group_paths_count && should_continue(job); i++)
-        (void)apply_group(job->group_paths[i], job->group, &job->error);
+        (void)host_path_apply_group(job->group_paths[i], job->group, &job->error);
 }
 
 static void done(struct worker_job *worker_job, bool closing)

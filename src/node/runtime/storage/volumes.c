@@ -9,6 +9,7 @@
 
 #include "common/fs.h"
 #include "common/ip.h"
+#include "host_paths.h"
 #include "launch/launch_build.h"
 #include "os/file.h"
 #include "policy/resolv_conf.h"
@@ -26,7 +27,9 @@ int volumes_create(const struct managed_pod *pod, struct error *error)
         char text[128], path[RUNTIME_PATH_BYTES_MAX];
         snprintf(text, sizeof(text), "volumes/%s", volume->name);
         managed_pod_path(pod, path, text);
-        if (driver->prepare != NULL && driver->prepare(&pod->spec, volume, path, error) < 0)
+        if ((driver->prepare != NULL && driver->prepare(&pod->spec, volume, path, error) < 0) ||
+            (!host_path_is_foreign(pod, volume) &&
+             host_path_prepare(&pod->spec, volume, error) < 0))
             return error_prefix(error, "volume %s", volume->name);
     }
     return 0;

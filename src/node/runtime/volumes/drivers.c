@@ -7,7 +7,6 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "common/fs.h"
 #include "driver.h"
 
 #define SHM_BYTES (UINT64_C(64) << 20) /* Default size of /dev/shm in Docker and Kubernetes. */
@@ -81,67 +80,6 @@ static int validate_host_path(const struct runtime_volume *volume, struct error 
     return 0;
 }
 
-/* Creates a missing hostPath if its type allows that. The kubelet does not check a path without a
- * type, and containerd then creates a directory. */
-static int create_host_path(const struct runtime_volume *volume)
-{
-    switch (volume->host_path_kind) {
-    case RUNTIME_HOST_PATH_ANY:
-    case RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE:
-        return fs_create_dirs(volume->host_path, 0755);
-    case RUNTIME_HOST_PATH_FILE_OR_CREATE:
-        return mknod(volume->host_path, S_IFREG | 0644, 0) < 0 && errno != EEXIST ? -1 : 0;
-    default:
-        errno = ENOENT;
-        return -1;
-    }
-}
-
-static int check_host_path(const struct runtime_volume *volume, struct error *error)
-{
-    static const struct {
-        mode_t mode;
-        const char *name; /* NULL accepts any type. */
-    } kinds[] = {
-        [RUNTIME_HOST_PATH_ANY] = {0, NULL},
-        [RUNTIME_HOST_PATH_DIRECTORY] = {S_IFDIR, "a directory"},
-        [RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE] = {S_IFDIR, "a directory"},
-        [RUNTIME_HOST_PATH_FILE] = {S_IFREG, "a file"},
-        [RUNTIME_HOST_PATH_FILE_OR_CREATE] = {S_IFREG, "a file"},
-        [RUNTIME_HOST_PATH_SOCKET] = {S_IFSOCK, "a socket"},
-        [RUNTIME_HOST_PATH_CHAR_DEVICE] = {S_IFCHR, "a character device"},
-        [RUNTIME_HOST_PATH_BLOCK_DEVICE] = {S_IFBLK, "a block device"},
-    };
-    const char *path = volume->host_path;
-    struct stat status;
-    if (stat(path, &status) < 0 &&
-        (errno != ENOENT || create_host_path(volume) < 0 || stat(path, &status) < 0))
-        return error_set_errno(error, errno, "cannot use hostPath %s", path);
-    if (kinds[volume->host_path_kind].name == NULL ||
-        (status.st_mode & S_IFMT) == kinds[volume->host_path_kind].mode)
-        return 0;
-    return error_set(error, ERROR_INVALID, "hostPath %s is not %s", path,
-                     kinds[volume->host_path_kind].name);
-}
-
-static bool is_mounted(const struct runtime_pod *spec, const char *volume)
-{
-    for (size_t i = 0; i < spec->containers_count; i++)
-        for (size_t j = 0; j < spec->containers[i].mounts_count; j++)
-            if (strcmp(spec->containers[i].mounts[j].volume, volume) == 0)
-                return true;
-    return false;
-}
-
-/* Like the kubelet, neither requires nor creates a host path that no container mounts. */
-static int prepare_host_path(const struct runtime_pod *pod, const struct runtime_volume *volume,
-                             const char *path, struct error *error)
-{
-    (void)path;
-    return is_mounted(pod, volume->name) && !volume->is_external ? check_host_path(volume, error)
-                                                                 : 0;
-}
-
 /* ---- Images */
 
 int volume_validate_layers(const char *const *layers, size_t count, struct error *error)
@@ -187,7 +125,7 @@ static const struct volume_driver drivers[] = {
      .has_node_ids = true},
     {RUNTIME_VOLUME_HUGE_PAGES, .prepare = prepare_empty_dir, .mount = mount_huge_pages,
      .has_node_ids = true},
-    {RUNTIME_VOLUME_HOST_PATH, .validate = validate_host_path, .prepare = prepare_host_path},
+    {RUNTIME_VOLUME_HOST_PATH, .validate = validate_host_path},
     {RUNTIME_VOLUME_IMAGE, .validate = validate_image, .mount = volume_mount_image,
      .has_node_ids = true},
     {RUNTIME_VOLUME_REMOTE, "nfs", "NFS", .validate = validate_remote, .mount = volume_mount_nfs},

@@ -1,15 +1,19 @@
 /* Tests that a failure at each step between clone3 and exec is reported in the pod's status and
  * leaves nothing behind. Also tests pods that are rejected before they start. */
+#include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/mount.h>
 #include <sys/stat.h>
 
 #include "base/memory.h"
 #include "common/fs.h"
 #include "remove_dir.h"
 #include "rig.h"
+#include "runtime/health.h"
 
 static struct rig rig;
 
@@ -306,6 +310,72 @@ START_TEST(host_paths_are_checked)
 }
 END_TEST
 
+/* A hostPath, a local volume with an fsGroup, and a subPath, on a FUSE mount without a server. */
+START_TEST(a_hung_mount_blocks_only_its_pod)
+{
+    struct rig_spec spec;
+    char nas[160], path[192], options[96];
+    const int fuse_fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+    if (fuse_fd < 0)
+        return;
+    snprintf(nas, sizeof(nas), "%s/nas", rig.dir);
+    snprintf(path, sizeof(path), "%s%s", rig.dir, _i == 2 ? "" : "/nas/media");
+    snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0,allow_other",
+             fuse_fd);
+    ck_assert(mkdir(nas, 0755) == 0 && mount("nas", nas, "fuse", 0, options) == 0);
+    rig_script(&rig, &spec, 1, "true");
+    spec.pod.volumes = &(struct runtime_volume){
+        .name = "v", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = path, .persistent = _i == 1};
+    spec.pod.has_fs_group = _i == 1;
+    spec.containers[0].mounts = &(struct runtime_mount){
+        .volume = "v", .target = "/v", .sub_path = _i == 2 ? "nas/media" : NULL};
+    spec.pod.volumes_count = spec.containers[0].mounts_count = 1;
+    rig_start(&rig, &spec);
+    rig_wait(&rig, waits_with, path, path);
+    rig_script(&rig, &spec, 2, "true");
+    rig_start(&rig, &spec);
+    rig_wait_phase(&rig, 2, RUNTIME_PHASE_SUCCEEDED);
+    rig_close(&rig);
+    rig_open(&rig);
+    rig_stop(&rig, 1, 0);
+    rig_wait_gone(&rig, 1);
+    ck_assert(close(fuse_fd) == 0 && umount2(nas, MNT_DETACH) == 0);
+}
+END_TEST
+
+static bool has_no_processes(struct rig *r, void *user)
+{
+    (void)user;
+    return !rig_has_processes(r);
+}
+
+static bool shim_has_progressed(struct rig *r, void *user)
+{
+    return runtime_shim_progress(r->runtime) > *(uint64_t *)user;
+}
+
+START_TEST(a_pod_is_cut_off_without_the_shim)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "sleep 1000");
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, 1);
+    uint64_t progress = runtime_shim_progress(rig.runtime);
+    rig_wait(&rig, shim_has_progressed, &progress, "a response");
+    const pid_t shim = rig_shim_pid(&rig);
+    ck_assert_int_eq(kill(shim, SIGSTOP), 0);
+    bool is_early = runtime_cut_off_pod(rig.runtime, rig_id(1));
+    rig_stop(&rig, 1, 600000);
+    is_early |= runtime_cut_off_pod(rig.runtime, rig_id(1));
+    rig_stop(&rig, 1, 0);
+    is_early |= runtime_cut_off_pod(rig.runtime, rig_id(1));
+    const bool is_cut_off = runtime_cut_off_pod(rig.runtime, rig_id(1));
+    rig_wait(&rig, has_no_processes, NULL, "the end of all processes");
+    ck_assert(kill(shim, SIGCONT) == 0 && !is_early && is_cut_off);
+    rig_wait_gone(&rig, 1);
+}
+END_TEST
+
 static int no_attach(void *user, int netns_fd, const struct runtime_pod *pod,
                      const struct address *wanted, struct address *ret_address, struct error *error)
 {
@@ -498,6 +568,8 @@ static Suite *suite(void)
     tcase_add_test(c, a_start_that_fails_is_retried_by_policy);
     tcase_add_test(c, a_missing_first_layer_waits);
     tcase_add_loop_test(c, host_paths_are_checked, 0, COUNT(host_paths));
+    tcase_add_loop_test(c, a_hung_mount_blocks_only_its_pod, 0, 3);
+    tcase_add_test(c, a_pod_is_cut_off_without_the_shim);
     tcase_add_test(c, a_pod_without_address_waits);
     tcase_add_loop_test(c, an_invalid_spec_is_rejected, 0, COUNT(rejections));
     tcase_add_test(c, duplicate_ids_are_rejected);
