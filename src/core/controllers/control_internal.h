@@ -16,6 +16,7 @@
 #include "model/decode/workload.h"
 #include "model/pod/scheduling.h"
 #include "placement/eligibility.h"
+#include "placement/health.h"
 #include "placement/preference_list.h"
 #include "placement/queue.h"
 #include "pods/mirrors.h"
@@ -585,6 +586,8 @@ bool disk_is_stuck(const struct reconcile_context *ctx);
 /* ---- state/members.c */
 const struct control_member *member_of(const struct control_view *view, uint64_t node);
 struct control_node node_find(const struct control_view *view, uint64_t node);
+/* A node that is down has no fault. */
+struct place_health node_health(const struct control_view *view, uint64_t node);
 void why_name_node(const struct control_view *view, uint64_t node, struct buf *text);
 /* Returns a nonzero hash of the node's labels. */
 uint32_t node_labels_hash(const struct wire_member *member);

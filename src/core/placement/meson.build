@@ -2,6 +2,7 @@ placement_inc = include_directories('include')
 placement_lib = static_library('placement', files(
     'allocator.c',
     'eligibility.c',
+    'health.c',
     'preemption.c',
     'preference_list.c',
     'queue/accounts.c',

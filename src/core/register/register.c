@@ -100,12 +100,19 @@ void send_when_persisted(struct registers *registers, uint64_t to, uint64_t oper
     waiting->payload.data = buf_take(payload, &waiting->payload.size_bytes);
 }
 
+void registers_set_disk_faulty(struct registers *registers, bool is_faulty)
+{
+    registers->has_faulty_disk = is_faulty;
+}
+
 /* Lets proposers tell a slow disk from a lost message (proto/registers.md 3.3). */
 static void report_pending(struct registers *registers)
 {
     if (registers->now.boot_ms < registers->pending_due_boot_ms)
         return;
     registers->pending_due_boot_ms = registers->now.boot_ms + PENDING_PERIOD_MS;
+    if (registers->has_faulty_disk)
+        return;
     for (size_t i = 0; i < registers->waiting_count; i++) {
         const struct waiting *waiting = &registers->waiting[i];
         buf_auto_t payload = BUF_INIT;

@@ -71,6 +71,7 @@ struct control_view control_view_between_steps(const struct core *core)
         .may_heal = swim_may_heal(core),
         .is_synced = core->synced,
         .leaving = core->leaving || core->is_banned,
+        .voters_work = core->health.voters_work,
         .repelled = core->repelled,
         .lacks_majority = !strong_has_majority(core),
         .may_lose = core->now.boot_ms < core->commits->doubt_boot_ms,

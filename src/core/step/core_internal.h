@@ -12,6 +12,7 @@
 #include "members/outbox.h"
 #include "membership/member.h"
 #include "model/kind.h"
+#include "model/node_health.h"
 #include "register/register.h"
 #include "service/refresh.h"
 #include "shoal/core.h"
@@ -193,6 +194,13 @@ struct leave {
     bool voted;     /* This node has been a voter at some point. */
     bool querying;  /* A read that confirms the roster is in progress. */
     bool confirmed; /* The voters have confirmed a roster without this node. */
+};
+
+/* See cluster/health.c. */
+struct node_health {
+    enum node_fault fault;
+    boot_ms_t due_boot_ms; /* When to evacuate; 0 once the node has published that it is healthy. */
+    bool voters_work;
 };
 
 /* See cluster/shutdown.c. */
@@ -379,6 +387,7 @@ struct core {
     uint64_t removals_revision;
     struct archive archive;
     bool is_banned; /* This node is banned. */
+    struct node_health health;
     struct leave leave;
     struct shutdown shutdown;
     struct core_stats stats;
@@ -420,6 +429,10 @@ void evictions_note(struct core *core, const struct eviction *eviction);
 void leaving_begin(struct core *core, const struct core_request *request);
 void leaving_tick(struct core *core); /* Runs after each step once leaving has begun. */
 boot_ms_t leaving_deadline(const struct core *core);
+
+/* ---- cluster/health.c */
+void node_health_note_problems(struct core *core);
+void node_health_settle(struct core *core);
 
 /* ---- cluster/shutdown.c */
 void shutdown_begin(struct core *core);

@@ -15,6 +15,7 @@ step_lib = static_library('step', combine ? units : files(
     'cluster/clones.c',
     'cluster/evictions.c',
     'cluster/floating.c',
+    'cluster/health.c',
     'cluster/identity_check.c',
     'cluster/introduce.c',
     'cluster/leave.c',

@@ -390,6 +390,7 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_PROBLEM:
         (void)problems_set(core, event->problem->reason, event->problem->level,
                            event->problem->message);
+        node_health_note_problems(core);
         return;
     case EVENT_SHUTDOWN:
         shutdown_begin(core);
@@ -453,6 +454,7 @@ static void settle(struct core *core, bool pauses_control)
     bans_settle(core);
     if (core->resources_due)
         resources_publish(core);
+    node_health_settle(core);
     bool may_heal = swim_may_heal(core);
     if (may_heal != core->could_heal || core->members_changed)
         control_members_changed(core->control, core->now.boot_ms);
@@ -540,6 +542,8 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = min_u64(deadline, acks_deadline(core));
     deadline = min_u64(deadline, leaving_deadline(core));
     deadline = min_u64(deadline, shutdown_deadline(core));
+    if (core->health.due_boot_ms > core->now.boot_ms)
+        deadline = min_u64(deadline, core->health.due_boot_ms);
     deadline = min_u64(deadline, deferred_deadline(core));
     deadline = min_u64(deadline, pod_deletions_deadline(core));
     deadline = min_u64(deadline, commits_deadline(core));

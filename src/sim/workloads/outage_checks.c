@@ -1,7 +1,9 @@
 /* Outages after the faults of the `--replicas` mode, in which the volume's data still exists: a
  * stopped agent, a shutdown, a node that receives nothing, and a power failure of all or most nodes
- * (invariant 187). */
+ * (invariant 187). Also nodes that gossip but do not work (invariant 268). */
+#include "model/node_health.h"
 #include "replicas.h"
+#include "shoal/problems.h"
 #include "shoal/shutdown.h"
 
 /* The StatefulSet's volume. */
@@ -198,8 +200,69 @@ static const struct sim_node *find_newest_replica(struct sim *sim)
     return newest;
 }
 
+/* ---- Unhealthy nodes */
+
+/* The longest evacuation delay, the last refresh, and the failover. */
+#define UNHEALTHY_MS (30000 + 15000 + REPLICAS_FAILOVER_MS_MAX)
+
+static void report_fault(struct sim *sim, struct sim_node *node, enum node_fault fault,
+                         const char *message)
+{
+    const struct core_problem problem =
+        core_problem_of(node_fault_reason(fault), PROBLEM_ERROR, message);
+    sim_trace(sim, "m%u: %s %s", node->index, problem.reason, message != NULL ? message : "ends");
+    node_step(sim, node, &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
+}
+
+static bool check_unhealthy_writer(struct sim *sim, enum node_fault fault)
+{
+    struct sim_node *former = replica_disks_writer(sim, OUTAGE_VOLUME);
+    const uint64_t end_ms = sim->now_ms + UNHEALTHY_MS;
+    if (fault >= NODE_STATE_DISK_FAILED)
+        former->disk_busy_until_ms = end_ms;
+    if (fault >= NODE_DISK_STUCK)
+        sim->replicas->captures_fail_until_ms = end_ms;
+    report_fault(sim, former, fault, "begins");
+    if (!replicas_await(sim, has_no_writer, UNHEALTHY_MS,
+                        "invariant 268: an unhealthy node keeps its pod"))
+        return false;
+    const uint64_t written_ms = sim->replicas->written_ms[OUTAGE_VOLUME];
+    if (!replicas_await(sim, uses_volume, end_ms - sim->now_ms,
+                        "invariant 268: no replica takes over from an unhealthy node"))
+        return false;
+    const struct sim_node *successor = replica_disks_writer(sim, OUTAGE_VOLUME);
+    if (successor == former)
+        sim_break(sim, "invariant 268: an unhealthy node starts a pod");
+    else if (fault < NODE_DISK_STUCK &&
+             replica_disks_copies(sim, successor, OUTAGE_VOLUME)->replica_until_ms < written_ms)
+        sim_break(sim, "invariant 268: m%u lacks writes that could be read", successor->index);
+    (void)replicas_run_for(sim, end_ms + 1000 - sim->now_ms);
+    report_fault(sim, former, fault, NULL);
+    return replicas_run_for(sim, 15000) && replicas_await_protection(sim);
+}
+
+/* Only a node with a replica stays healthy. */
+static bool check_most_unhealthy(struct sim *sim)
+{
+    const struct sim_node *writer = replica_disks_writer(sim, OUTAGE_VOLUME);
+    const struct sim_node *healthy = find_newest_replica(sim);
+    for (int round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < sim->options.nodes; i++)
+            if (&sim->nodes[i] != healthy && replicas_run_for(sim, 500))
+                report_fault(sim, &sim->nodes[i], NODE_RUNTIME_STUCK, round == 0 ? "begins" : NULL);
+        if (replicas_run_for(sim, round == 0 ? UNHEALTHY_MS : 3000) &&
+            replica_disks_writer(sim, OUTAGE_VOLUME) != writer)
+            sim_break(sim, "invariant 268: a pod moves although most nodes are unhealthy");
+    }
+    return !sim->result->broken;
+}
+
 bool outage_check(struct sim *sim)
 {
+    if (sim->options.seed % 3 == 1)
+        return replicas_await_protection(sim) && check_most_unhealthy(sim) &&
+               check_unhealthy_writer(
+                   sim, (enum node_fault)(1 + sim->options.seed % (NODE_FAULTS_COUNT - 1)));
     if (sim->options.seed % 3 != 2) /* These checks make a run half as long again. */
         return true;
     return replicas_await_protection(sim) && check_stopped_agent(sim) &&

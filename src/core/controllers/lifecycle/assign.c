@@ -57,6 +57,10 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
                     char ret_reason[static PLACE_REASON_BYTES])
 {
     struct control *control = ctx->control;
+    if (node_health(ctx->view, control->config.node).fault != NODE_HEALTHY) {
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "the node is not ready");
+        return false;
+    }
     if (disk_is_stuck(ctx)) {
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", DISK_STUCK_REASON);
         return false;

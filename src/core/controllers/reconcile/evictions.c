@@ -3,13 +3,19 @@
  * handles the pods that cannot wait for that. */
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "claims/constraints.h"
 #include "control_internal.h"
 #include "lifecycle/phase.h"
 #include "scheduling/scheduling.h"
+#include "volumes/replication.h"
 
 /* How long a pod outstays a NoExecute taint while its replacement has no node, or is not Ready. */
 #define UNPLACED_MS 5000
 #define UNREADY_MS  30000
+/* How often a pod that stays on an unhealthy node is considered again. */
+#define STRANDED_MS 2000
+/* The grace period of a pod whose volume takes no writes. */
+#define UNWRITABLE_GRACE_MS 1000
 /* Ten years, which keeps the deadline from overflowing. */
 #define TOLERATION_S_MAX (INT64_C(10) * 365 * 86400)
 
@@ -89,6 +95,58 @@ static void depart(const struct reconcile_context *ctx, struct control_pod *pod,
     }
 }
 
+/* ---- Unhealthy nodes (docs/adr/0265) */
+
+static bool is_tainted_only_for_health(const struct wire_member *self)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < self->taints_count; i++)
+        count += bytes_equal_string(self->taints[i].effect, "NoExecute");
+    return count == 1 && place_health_of(self).evacuates;
+}
+
+static bool has_healthy_candidate(const struct control_view *view,
+                                  const struct model_workload *spec)
+{
+    for (size_t i = 0; i < view->members_count; i++)
+        if (place_health_of(view->members[i].record).fault == NODE_HEALTHY &&
+            place_eligible(spec, view->members[i].record) == PLACE_ELIGIBLE)
+            return true;
+    return false;
+}
+
+/* The pod may still work, and cannot start here again. It stops only if it can start elsewhere. */
+static bool may_evacuate(const struct reconcile_context *ctx, const struct control_pod *pod,
+                         const struct volume_constraints *volumes, const struct pod_info *info)
+{
+    const struct control_workload *workload = pod->workload;
+    const bool has_lease =
+        pod->lease != NULL || attachments_until(ctx->control, pod) != BOOT_MS_NEVER;
+    if (workload->once.applies || !has_healthy_candidate(ctx->view, workload->spec))
+        return false;
+    if (volumes->node == ctx->control->config.node)
+        return ctx->view->voters_work && failover_has_successor(ctx, volumes->pvc->key);
+    if (has_lease)
+        return ctx->view->voters_work;
+    return !workload_may_overlap(workload) || !info->ready || !info->must_leave;
+}
+
+static void evacuate(const struct reconcile_context *ctx, struct control_pod *pod,
+                     const struct wire_member *self, const struct pod_info *info)
+{
+    struct volume_constraints volumes;
+    volume_constraints(ctx->view, pod->workload->spec, pod->ordinal, &volumes);
+    if (!may_evacuate(ctx, pod, &volumes, info)) {
+        workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms + STRANDED_MS);
+    } else if (!info->must_leave) {
+        check_toleration(ctx, pod, self);
+    } else {
+        if (volumes.node == self->node && place_health_of(self).fault >= NODE_DISK_STUCK)
+            pod->grace_ms = min_u64(pod->grace_ms, UNWRITABLE_GRACE_MS);
+        pod_evict(ctx, pod, CAUSE_TAINT, "the node is not ready");
+    }
+}
+
 void evictions_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct slot_assignments *slots, const struct slot_action *actions)
 {
@@ -104,7 +162,9 @@ void evictions_reconcile(const struct reconcile_context *ctx, struct control_wor
             if (pod == NULL || pod->workload != workload || !pod_is_active(pod))
                 continue;
             const uint64_t next = actions[i].restores ? info->template_hash : actions[i].target;
-            if (info->must_leave || (info->moves && pod_assignment(ctx, pod)->wants_move))
+            if (pod->state != POD_ASSIGNED && is_tainted_only_for_health(self->record))
+                evacuate(ctx, pod, self->record, info);
+            else if (info->must_leave || (info->moves && pod_assignment(ctx, pod)->wants_move))
                 depart(ctx, pod, self->record,
                        (struct departure){info, !slot_lacks_pod(&slots[i], next), has_turn});
             else

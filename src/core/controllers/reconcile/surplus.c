@@ -90,6 +90,7 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
         return true;
     /* The slot goes down, so its replacement must be able to start. */
     return !ctx->view->leaving && !disk_is_stuck(ctx) &&
+           node_health(ctx->view, own->node).fault == NODE_HEALTHY &&
            (ctx->view->may_heal || !workload->controller->per_node) &&
            workload_has_reached(ctx, workload, deaths_pause_end(workload, now_boot_ms)) &&
            (!workload->controller->standalone ||

@@ -24,6 +24,13 @@ struct control_node node_find(const struct control_view *view, uint64_t node)
     return (struct control_node){.presence = CONTROL_NODE_PRESENT, .name = member->record->name};
 }
 
+struct place_health node_health(const struct control_view *view, uint64_t node)
+{
+    const struct control_member *member = member_of(view, node);
+    return member != NULL ? place_health_of(member->record)
+                          : (struct place_health){.fault = NODE_HEALTHY};
+}
+
 void why_name_node(const struct control_view *view, uint64_t node, struct buf *text)
 {
     const struct bytes name = node_find(view, node).name;

@@ -1,4 +1,4 @@
-/* Takes over a group of volumes whose node is down, by promoting this node's replicas.
+/* Takes over a group of volumes whose node is down or unhealthy, by promoting this node's replicas.
  *
  * For each volume in key order, a compare-and-set binds the PVC to this node with a higher epoch
  * and the flag `promoting`. The register thus decides between nodes that disagree on whose turn it
@@ -62,8 +62,8 @@ static void choose_replicas(const struct control *control, const struct control_
             continue;
         choice.fits =
             is_up && group_fit(control, view, group, &view->members[i], choice.reason) != FIT_NEVER;
-        copy.is_usable =
-            is_up && (choice.fits || !must_fit) && (wanted == 0 || choice.node == wanted);
+        copy.is_usable = is_up && node_health(view, choice.node).fault == NODE_HEALTHY &&
+                         (choice.fits || !must_fit) && (wanted == 0 || choice.node == wanted);
         const enum model_copy_rank rank = model_copy_choose(&copies, copy);
         if (rank == MODEL_COPY_CHOSEN)
             *ret_choice = choice;
@@ -82,13 +82,42 @@ void failover_choose(const struct control *control, const struct control_view *v
         choose_replicas(control, view, group, node, false, ret_choice);
 }
 
+bool failover_has_successor(const struct reconcile_context *ctx, const char *claim_key)
+{
+    struct volume_group *group = group_find(ctx->control, ctx->view, claim_key);
+    struct failover_choice choice = {.fits = false};
+    if (group != NULL && group->fails_over && group->obstacle[0] == '\0')
+        failover_choose(ctx->control, ctx->view, group, 0, &choice);
+    for (size_t i = 0; choice.fits && i < group->count; i++) {
+        const struct group_volume *member = &group->volumes[i];
+        const struct tracked_volume *volume =
+            tracked_find(ctx->control, member->key, member->binding.claim_uid);
+        choice.fits = volume != NULL && fencing_can_yield(ctx->view, volume);
+    }
+    group_free(group);
+    return choice.fits;
+}
+
 /* ---- Deciding to take over */
 
 static bool is_down(const struct control_view *view, uint64_t node)
 {
     struct control_node found = node_find(view, node);
-    return found.presence != CONTROL_NODE_PRESENT &&
-           view->now.boot_ms >= found.since_boot_ms + DOWN_MS;
+    return found.presence == CONTROL_NODE_PRESENT
+               ? node_health(view, node).evacuates
+               : view->now.boot_ms >= found.since_boot_ms + DOWN_MS;
+}
+
+/* An unhealthy node first gets a lease if it has none, and sends the last writes if it can read
+ * them. */
+static bool awaits_handover(const struct control_view *view, const struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    const struct place_health health = node_health(view, binding->node);
+    const bool is_complete =
+        volume->replica.idle_id != 0 && volume->replica.idle_id == volume->plan.idle_id;
+    return health.evacuates && !binding->promoting &&
+           (!binding->leased || (health.fault < NODE_DISK_STUCK && !is_complete));
 }
 
 static bool is_requested(const struct control_view *view, const struct tracked_volume *volume)
@@ -265,7 +294,8 @@ static enum failover_phase advance_failover(const struct reconcile_context *ctx,
         return FAILOVER_NONE;
     /* After a partition, the voters' ages are high. Give the volume's node time to come back. */
     const bool is_automatic = binding->leased || volume->plan.fails_over;
-    if (!is_wanted && (!is_automatic || !is_down(view, binding->node) || view->lacks_majority))
+    if (!is_wanted && (!is_automatic || !is_down(view, binding->node) || view->lacks_majority ||
+                       awaits_handover(view, volume)))
         return FAILOVER_NONE;
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
     bool takes = group != NULL && (is_wanted || is_turn(ctx, group));

@@ -86,7 +86,10 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
 {
     const int64_t age_ms = age_at_last_renewal(ctx->view, volume);
     const char *name = strrchr(volume->claim.key, '/') + 1, *defect = find_defect(volume, age_ms);
-    const boot_ms_t outage_boot_ms = volume->replica.outage_boot_ms;
+    /* A node that gives the volume up has already returned. */
+    const boot_ms_t outage_boot_ms = node_health(ctx->view, volume->claim.binding.node).evacuates
+                                         ? 0
+                                         : volume->replica.outage_boot_ms;
     const bool may_lose = !has_every_write(volume);
     char age[TIMESTAMP_TEXT_BYTES_MAX], limit[TIMESTAMP_TEXT_BYTES_MAX];
     if (!volume->claim.binding.leased)
@@ -97,7 +100,9 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
     else if (may_lose && defect != NULL)
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES, "the replica of PVC %.63s %s", name,
                        defect);
-    else if (may_lose && age_ms > (int64_t)group->failover_age_ms_max)
+    else if (may_lose &&
+             age_ms > (int64_t)group->failover_age_ms_max +
+                          place_unwritable_ms(node_health(ctx->view, volume->claim.binding.node)))
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
                        "the replica of PVC %.63s was up to %s old when the volume's node failed, "
                        "and " MODEL_VOLUME_FAILOVER_MAX_AGE " is %s",

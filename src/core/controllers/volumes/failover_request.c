@@ -22,13 +22,15 @@ static struct volume_group *find_group(struct control *control, const struct con
     return group;
 }
 
-/* A node that is up may lose a volume only if it has failed to promote its own replica. */
+/* A node that is up may lose a volume only if it has failed to promote its own replica, or
+ * lets the lease expire because it is unhealthy. */
 static int check_nodes(const struct control_view *view, const struct volume_group *group,
                        uint64_t to, struct error *error)
 {
     for (size_t i = 0; i < group->count; i++) {
         const struct model_binding *binding = &group->volumes[i].binding;
-        if (binding->node != to && !binding->promoting && member_of(view, binding->node) != NULL)
+        if (binding->node != to && !binding->promoting && member_of(view, binding->node) != NULL &&
+            !(binding->leased && node_health(view, binding->node).evacuates))
             return error_set(
                 error, ERROR_CONFLICT,
                 "node %s, which has the data of PVC %.100s, is up: `shoal volume move` "

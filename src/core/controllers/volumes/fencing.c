@@ -115,13 +115,14 @@ static bool may_be_written(const struct reconcile_context *ctx, const struct tra
 }
 
 /* Begins an idle period once the last pod is gone. A node that is not ready to heal may still get
- * pods back, unless it is leaving. */
+ * pods back, unless it is leaving. No replica could get the last writes from a failed disk. */
 static void update_idle_period(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct control_config *config = &ctx->control->config;
     if (may_be_written(ctx, volume))
         volume->idle_id = 0;
     else if (volume->idle_id == 0 && tenure_is_confirmed(volume) &&
+             node_health(ctx->view, config->node).fault < NODE_DISK_STUCK &&
              (ctx->view->may_heal || ctx->view->leaving))
         volume->idle_id =
             1 | (uint32_t)hash64_pair(hash64_pair(config->node, config->generation),
@@ -179,6 +180,29 @@ static void note_write(const struct reconcile_context *ctx, struct tracked_volum
         max_u64(volume->until_boot_ms, volume->read_boot_ms + LEASE_MS - LEASE_DRIFT_MS);
 }
 
+/* `disk_requested` lacks the writes of the current call, which may have created the plan. */
+static void note_plan(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (volume->plan.node != ctx->control->config.node)
+        volume->planned_boot_ms = volume->planned_disk_sequence = 0;
+    else if (volume->planned_boot_ms == 0)
+        volume->planned_boot_ms = now_boot_ms;
+    else if (volume->planned_disk_sequence == 0 && now_boot_ms > volume->planned_boot_ms)
+        volume->planned_disk_sequence = ctx->view->disk_requested;
+    if (volume->planned_boot_ms == now_boot_ms)
+        tracked_schedule(ctx->control, volume, now_boot_ms + 1);
+}
+
+/* Without pods, any version of the VolumeReplication on disk is enough: a new pod first waits for
+ * the disk, and after a restart for a confirmation. */
+bool fencing_can_yield(const struct control_view *view, const struct tracked_volume *volume)
+{
+    return volume->claim.binding.leased ||
+           (volume->plan.fails_over && volume->planned_disk_sequence != 0 &&
+            view->disk_reached >= volume->planned_disk_sequence);
+}
+
 /* Returns the value that `leased` should have. It is set only once the VolumeReplication is on
  * disk, which makes this node confirm the binding after a restart. */
 static bool next_leased(const struct reconcile_context *ctx, const struct tracked_volume *volume)
@@ -186,9 +210,11 @@ static bool next_leased(const struct reconcile_context *ctx, const struct tracke
     const struct model_binding *binding = &volume->claim.binding;
     if (binding->moving_to != 0 && !ctx->control->replication->is_stopping)
         return binding->leased;
+    const bool is_stored = ctx->view->disk_reached >= volume->fenced_disk_sequence ||
+                           (node_health(ctx->view, binding->node).evacuates &&
+                            fencing_can_yield(ctx->view, volume) && !may_be_written(ctx, volume));
     return wants_lease(ctx->control, volume) &&
-           (binding->leased || (volume->tenure == TENURE_LEASED &&
-                                ctx->view->disk_reached >= volume->fenced_disk_sequence));
+           (binding->leased || (volume->tenure == TENURE_LEASED && is_stored));
 }
 
 /* After an outage, only the time in the register shows until when pods ran. */
@@ -276,6 +302,17 @@ static void yield_group(const struct reconcile_context *ctx, const struct tracke
             volume->yields_until_boot_ms = ctx->view->now.boot_ms + YIELD_MS;
 }
 
+/* An unhealthy node lets the lease expire once the pods are gone (docs/adr/0265). */
+static void yield_if_unhealthy(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    const struct place_health health = node_health(ctx->view, ctx->control->config.node);
+    const bool is_idle = volume->idle_id != 0 && volume->stored_idle_id == volume->idle_id;
+    if (health.evacuates && !may_be_written(ctx, volume) &&
+        (health.fault >= NODE_DISK_STUCK || (is_idle && volume->claim.binding.moving_to == 0)))
+        volume->yields_until_boot_ms =
+            max_u64(volume->yields_until_boot_ms, ctx->view->now.boot_ms + LEASE_RENEW_MS);
+}
+
 /* The binding names this node, which has the data. */
 static void hold(const struct reconcile_context *ctx, struct tracked_volume *volume,
                  bool has_written)
@@ -289,6 +326,7 @@ static void hold(const struct reconcile_context *ctx, struct tracked_volume *vol
     update_idle_period(ctx, volume);
     if (volume->claim_state == CLAIM_DELETED)
         return;
+    yield_if_unhealthy(ctx, volume);
     extend(ctx, volume);
     renew(ctx, volume);
 }
@@ -310,6 +348,7 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
                        bool has_written)
 {
     const struct model_binding *binding = &volume->claim.binding;
+    note_plan(ctx, volume);
     if (binding->node == ctx->control->config.node && !binding->promoting) {
         hold(ctx, volume, has_written);
     } else {

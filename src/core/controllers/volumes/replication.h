@@ -108,6 +108,9 @@ struct tracked_volume {
     boot_ms_t until_boot_ms;
     struct lease_extension extension;
     uint64_t fenced_disk_sequence; /* The last disk write before pods were fenced. */
+    /* When this node first saw its `plan`, and a disk write that is not before it. 0 until then. */
+    boot_ms_t planned_boot_ms;
+    uint64_t planned_disk_sequence;
     /* The lease is not renewed before this time, because part of the group has failed over. */
     boot_ms_t yields_until_boot_ms;
     /* The current idle period, in which no pod uses the volume, or 0 (docs/adr/0144). */
@@ -203,6 +206,9 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
                        bool has_written);
 /* Returns true if the register's last value shows that no pod runs on the volume's node. */
 bool fencing_has_expired(const struct tracked_volume *volume);
+/* Returns true if the volume has a lease, or can get one without the disk once its pods are gone.
+ */
+bool fencing_can_yield(const struct control_view *view, const struct tracked_volume *volume);
 /* Returns true once the register is as a stopping agent must leave it: the volume has no lease, or
  * one that names its idle period. */
 bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms);
@@ -258,6 +264,8 @@ void failover_take_request(struct control *control, const struct control_view *v
 /* ---- failover.c: a node with a replica */
 /* Takes over the volume's group if it is this node's turn. Returns true while that is under way. */
 bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume);
+/* For the volume's node: returns true if a healthy node would take over the PVC's group. */
+bool failover_has_successor(const struct reconcile_context *ctx, const char *claim_key);
 
 struct failover_choice {
     uint64_t node;       /* 0 if no node that is up has all replicas. */

@@ -76,6 +76,7 @@ struct control_view {
     bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
     bool may_lose;    /* This node's version of an object may be about to lose to the majority's. */
     bool is_minority; /* Fewer than half of the members are reachable. */
+    bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
     size_t voters_count;
     /* Changes whenever the voters are reset. 0 if they never were, or this node has no vote. */
     uint64_t voter_lineage;

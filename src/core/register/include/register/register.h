@@ -189,6 +189,9 @@ void registers_reset(struct registers *registers, struct instant now,
 /* Makes the next `registers_timer` check whether the voters must change, unless a check is already
  * due within a second. */
 void registers_review_roster(struct registers *registers, struct instant now);
+/* While this is set, proposers are not asked to wait for this disk, and so retry with other voters.
+ */
+void registers_set_disk_faulty(struct registers *registers, bool is_faulty);
 
 const struct register_roster *registers_roster(const struct registers *registers);
 
