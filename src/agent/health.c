@@ -10,6 +10,7 @@
 #include "cluster/peer_file.h"
 #include "csi/csi.h"
 #include "disk/disk.h"
+#include "faults.h"
 #include "host_info.h"
 #include "host_settings.h"
 #include "ingress_proxy/ingress_proxy.h"
@@ -25,7 +26,6 @@
 #include "state/problems.h"
 #include "transport/net.h"
 
-#define CHECK_MS 2000
 /* How long the usages are cached that take thousands of steps to measure. */
 #define COSTLY_USAGE_MS 30000
 /* How long a stall of an earlier agent is reported: long enough for an alert to be noticed. */
@@ -35,6 +35,7 @@
 
 struct health {
     uv_timer_t timer;
+    struct faults faults;
     struct limits costly; /* As last measured. */
     boot_ms_t costly_due_boot_ms;
     bool has_conntrack;
@@ -165,6 +166,7 @@ static void on_timer(uv_timer_t *timer)
                       ? "the disk for container logs is almost full, so output may be lost; free "
                         "some space, or change --log-dir or --log-file-size"
                       : NULL);
+    faults_check(agent, &agent->health->faults);
     audit_log_check(agent);
     check_stalls(agent);
     check_incompatible_peer(agent);
@@ -176,7 +178,7 @@ static void on_timer(uv_timer_t *timer)
 
 void health_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->health->timer, on_timer, 0, CHECK_MS);
+    (void)uv_timer_start(&agent->health->timer, on_timer, 0, FAULTS_CHECK_MS);
 }
 
 void health_init(struct agent *agent)

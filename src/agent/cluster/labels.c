@@ -12,6 +12,7 @@
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
+#include "model/node_health.h"
 #include "model/pod/qos.h"
 #include "model/validation/node.h"
 #include "podspec/devices.h"
@@ -88,7 +89,7 @@ static json_t *changed_labels(const struct agent *agent, const json_t *node)
 }
 
 /* Lists the taints that users have set, and the one for memory pressure. A client that changes a
- * Node sends that one back, so a stored copy of it is ignored. */
+ * Node sends that one back, so a stored copy of it is ignored, as is one of the core's. */
 static size_t fill_taints(const struct agent *agent,
                           struct wire_taint taints[static WIRE_MEMBER_TAINTS_COUNT_MAX])
 {
@@ -96,7 +97,8 @@ static size_t fill_taints(const struct agent *agent,
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(stored) && count < WIRE_MEMBER_TAINTS_COUNT_MAX; i++) {
         const json_t *taint = json_array_get(stored, i);
-        if (strcmp(field_text(taint, "key"), MODEL_TAINT_MEMORY_PRESSURE) != 0)
+        if (strcmp(field_text(taint, "key"), MODEL_TAINT_MEMORY_PRESSURE) != 0 &&
+            strcmp(field_text(taint, "key"), MODEL_TAINT_NOT_READY) != 0)
             taints[count++] =
                 (struct wire_taint){.name = bytes_of_string(field_text(taint, "key")),
                                     .value = bytes_of_string(field_text(taint, "value")),

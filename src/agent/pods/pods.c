@@ -23,6 +23,7 @@
 #include "podspec/pod_status.h"
 #include "podspec/pod_table.h"
 #include "podspec/podspec.h"
+#include "runtime/health.h"
 #include "runtime/reboot.h"
 #include "shoal/gangs.h"
 #include "shoal/leases.h"
@@ -415,6 +416,23 @@ void pods_stop(struct agent *agent, const struct effect *effect)
         watch_unmounts(agent);
     } else {
         stop_now(agent, pod, grace_ms, reason);
+    }
+}
+
+void pods_cut_off(struct agent *agent)
+{
+    for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;) {
+        char id[RUNTIME_POD_ID_CHARS + 1];
+        pod_id_format(pod->uid, id);
+        if (!runtime_cut_off_pod(agent->runtime, id))
+            continue;
+        if (has_csi_mounts(agent, pod))
+            agent_due(agent, WORK_ENDED_PODS);
+        if (pod->state != AGENT_POD_STOPPING)
+            continue;
+        agent_pod_set_state(pod, AGENT_POD_LEFTOVER);
+        pods_set_ip(agent, pod, 0);
+        (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
     }
 }
 

@@ -11,6 +11,8 @@ struct agent;
 void pods_start(struct agent *agent, const struct effect *effect);
 void pods_stop(struct agent *agent, const struct effect *effect);
 void pods_limit(struct agent *agent, const struct effect *effect);
+/* Releases the stopping pods that an unhealthy runtime cannot remove, once they are killed. */
+void pods_cut_off(struct agent *agent);
 void pods_try_waiting(struct agent *agent);
 void pods_close(struct agent *agent);
 /* Reports the progress of the image pulls that pods are waiting for to the core. */

@@ -15,7 +15,7 @@ TREE_GENERATE_BY_ARRAY(agent_pods, agent_pod, by_uid, uid)
 static const struct state_row pod_states[] = {
     [AGENT_POD_WAITING] = {"waiting", STATE_BIT(AGENT_POD_STARTED) | STATE_BIT(AGENT_POD_STOPPING)},
     [AGENT_POD_STARTED] = {"started", STATE_BIT(AGENT_POD_STOPPING)},
-    [AGENT_POD_STOPPING] = {"stopping", 0},
+    [AGENT_POD_STOPPING] = {"stopping", STATE_BIT(AGENT_POD_LEFTOVER)},
     [AGENT_POD_LEFTOVER] = {"leftover", STATE_BIT(AGENT_POD_RESTARTING)},
     [AGENT_POD_RESTARTING] = {"restarting",
                               STATE_BIT(AGENT_POD_LEFTOVER) | STATE_BIT(AGENT_POD_WAITING)},

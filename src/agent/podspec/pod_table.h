@@ -13,7 +13,7 @@ enum agent_pod_state {
     AGENT_POD_WAITING,  /* Not passed to the runtime yet, as during an image pull. */
     AGENT_POD_STARTED,  /* In the runtime, where it may also have finished. */
     AGENT_POD_STOPPING, /* The runtime was asked to remove it, so that is no failure. */
-    /* Lost in a host reboot, and its remains are being removed. The core is not notified. */
+    /* Lost in a reboot or cut off, and its remains are being removed. The core is not notified. */
     AGENT_POD_LEFTOVER,
     AGENT_POD_RESTARTING, /* Likewise, but the core has since asked to start it. */
 };

@@ -10,6 +10,7 @@
 #include "changes/changes.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/node_health.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/qos.h"
 #include "model/units/quantity.h"
@@ -96,31 +97,33 @@ static json_t *time_of(struct instant now, boot_ms_t boot_ms)
     return present_time(boot_ms == 0 ? now.wall_ms : now.wall_ms - (now.boot_ms - boot_ms));
 }
 
-/* Returns why a live member has not finished its first synchronization, or an empty string. This
- * node publishes that problem only after a delay, but knows of it at once. */
-static struct bytes why_unsynchronized(const struct core *core, const struct core_member *member)
+/* Returns the problem that keeps a live member from being Ready, or an empty one. This node
+ * publishes that it is not synchronized only after a delay, but knows of it at once. */
+static struct wire_problem why_not_ready(const struct core *core, const struct core_member *member)
 {
     if (member->self && !core_has_synchronized(core))
-        return bytes_of_string(core_unsynchronized_message(core));
+        return (struct wire_problem){.reason = bytes_of_string(CORE_PROBLEM_UNSYNCHRONIZED),
+                                     .message = bytes_of_string(core_unsynchronized_message(core))};
     for (size_t i = 0; member->status == CORE_MEMBER_ALIVE && i < member->problems_count; i++)
-        if (bytes_equal_string(member->problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
-            return member->problems[i].message;
-    return (struct bytes){.data = NULL};
+        if (bytes_equal_string(member->problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED) ||
+            node_fault_of(member->problems[i].reason) != NODE_HEALTHY)
+            return member->problems[i];
+    return (struct wire_problem){.warning = false};
 }
 
 static json_t *ready_condition(const struct core *core, const struct core_member *member,
                                struct instant now)
 {
-    const struct bytes why = why_unsynchronized(core, member);
+    const struct wire_problem why = why_not_ready(core, member);
     json_t *ready =
         json_pack("{s:s, s:s, s:s, s:o, s:o}", "type", "Ready", "status", ready_status(member),
                   "reason", core_member_status_name(member->status), "lastHeartbeatTime",
                   time_of(now, member->self ? 0 : member->last_heard_boot_ms), "lastTransitionTime",
                   time_of(now, member->since_boot_ms));
-    if (why.size_bytes > 0)
-        (void)json_object_update_new(ready, json_pack("{s:s, s:s, s:o}", "status", "False",
-                                                      "reason", CORE_PROBLEM_UNSYNCHRONIZED,
-                                                      "message", present_text(why)));
+    if (why.message.size_bytes > 0)
+        (void)json_object_update_new(ready, json_pack("{s:s, s:o, s:o}", "status", "False",
+                                                      "reason", present_text(why.reason), "message",
+                                                      present_text(why.message)));
     return ready;
 }
 

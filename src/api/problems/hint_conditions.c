@@ -17,6 +17,8 @@ static const char fix_policies[] =
     "Simplify or delete NetworkPolicies. `shoal get networkpolicies -A` lists them.";
 static const char fix_set_aside[] =
     "Run `shoal admin set-aside list` on {name}, and restore or discard each object.";
+static const char fix_faulty_disk[] =
+    "Check the disk of {name} and its kernel messages with `journalctl -k`.";
 static const char fix_nftables[] =
     "Check that the kernel of {name} supports nf_tables and NAT, by running `shoal doctor` there.";
 static const char fix_objects[] = "Delete objects, or raise --max-objects on every node.";
@@ -106,9 +108,14 @@ static const struct {
      "Stop the process that `ss -lntup` shows on {name}, or give the Service another port."},
     {"SnapshotFailed", "Fix the error in the message. `shoal events -A --types Warning` shows the "
                        "failures of each PVC."},
+    {"DiskFailed", fix_faulty_disk},
+    {"DiskStuck", fix_faulty_disk},
+    {"StateDiskFailed", fix_faulty_disk},
+    {"RuntimeStuck", "Look for blocked tasks on {name} with `journalctl -k`, or reboot it."},
+    {"EvacuationPaused", "Repair the nodes that `shoal get nodes` shows as NotReady."},
     {"StateNotWritable",
      "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
-    {"VolumeFileSystem", "Check the disk of {name} and its kernel messages with `journalctl -k`."},
+    {"VolumeFileSystem", fix_faulty_disk},
     {"VolumeInDirectory", "Follow the message, or accept the limits of a directory by annotating "
                           "the PVC with shoal.dev/filesystem=host."},
     {"VolumeAlmostFull", fix_volume_size},

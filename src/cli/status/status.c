@@ -9,6 +9,7 @@
 #include "base/memory_auto.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/node_health.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
 #include "model/units/display.h"
@@ -83,7 +84,11 @@ static void show_nodes(struct status *status)
     JSON_ARRAY_FOREACH (node, status->nodes) {
         const json_t *ready = field_find(field_at(node, "status.conditions"), "type", "Ready");
         const bool is_joining = strcmp(field_text(ready, "reason"), "NotSynchronized") == 0;
-        const char *state = is_joining ? "joining" : field_text(node, "status.shoal.state");
+        const bool is_faulty =
+            node_fault_of(bytes_of_string(field_text(ready, "reason"))) != NODE_HEALTHY;
+        const char *state = is_joining  ? "joining"
+                            : is_faulty ? "unhealthy"
+                                        : field_text(node, "status.shoal.state");
         const char *name = field_text(node, "metadata.name");
         const json_t *member = field_find(field_at(status->gossip, "members"), "id",
                                           field_text(node, "status.shoal.id"));
