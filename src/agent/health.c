@@ -93,9 +93,12 @@ static void check_limits(struct agent *agent)
     buf_auto_t message = BUF_INIT;
     health_measure_limits(agent, &limits);
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++) {
-        bool is_reached = limit_percent(limits.of[limit]) >= 100;
+        const struct limit_usage usage = limits.of[limit];
+        bool is_reached = limit_percent(usage) >= 100;
         buf_clear(&message);
-        limit_describe(limit, limits.of[limit], &message);
+        if (limit != LIMIT_DISK_BYTES ||
+            usage.max - usage.used <= space_level_bytes(usage.max, SPACE_AMPLE))
+            limit_describe(limit, usage, &message);
         agent_problem(agent, limit_info(limit)->reason,
                       is_reached ? PROBLEM_ERROR : PROBLEM_WARNING, buf_text(&message));
     }

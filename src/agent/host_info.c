@@ -21,8 +21,6 @@
 #define RESERVE_SHARE            20
 #define RESERVE_MEMORY_BYTES_MIN ((uint64_t)100 << 20)
 #define RESERVE_MEMORY_BYTES_MAX ((uint64_t)1 << 30)
-/* The kubelet's threshold: pods are evicted when less than 10% of the disk is free. */
-#define EVICTION_DISK_PERCENT 10
 /* The kubelet's threshold for available memory. On a tiny host it would leave nothing for pods, so
  * it is at most a quarter of their memory. */
 #define EVICTION_MEMORY_BYTES ((uint64_t)100 << 20)
@@ -154,7 +152,8 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
         online = CPU_COUNT(&cpus);
     capacity.cpu_milli = (uint64_t)(online > 0 ? online : 1) * 1000;
     if (space_of_path(agent->options->data_dir, &disk) == 0)
-        capacity.ephemeral_bytes = disk.total_bytes / 100 * (100 - EVICTION_DISK_PERCENT);
+        capacity.ephemeral_bytes =
+            disk.total_bytes - space_level_bytes(disk.total_bytes, SPACE_PODS);
     if (agent->options->capacity != NULL &&
         apply_option(agent->options->capacity, &capacity, error) < 0)
         return -1;

@@ -8,6 +8,7 @@
 #include "cmd_internal.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
+#include "os/space.h"
 #include "registry/registry.h"
 #include "transport/net.h"
 #include "transport/resolve.h"
@@ -98,6 +99,10 @@ const struct cli_option agent_command_options[] = {
     {.name = "registries",
      .value = "FILE",
      .help = "Registry mirrors, credentials and CAs (default: " REGISTRY_CONFIG_FILE ")"},
+    {.name = "disk-reserve",
+     .value = "SIZE",
+     .help = "Free disk space below which the node takes no new pods (default: a tenth of the "
+             "disk, at most 10Gi)"},
     {.name = "prefetch-budget",
      .value = "SIZE",
      .help = "Disk space for images that a failover would need, such as 50Gi or 0 "
@@ -324,6 +329,16 @@ static int parse_size(const struct cli_arguments *arguments, const char *option,
                      fallback, text);
 }
 
+static int apply_disk_reserve(const struct cli_arguments *arguments, struct error *error)
+{
+    uint64_t size_bytes = 0;
+    if (parse_size(arguments, "disk-reserve", "10Gi", &size_bytes, error) < 0)
+        return -1;
+    if (cli_value(arguments, "disk-reserve") != NULL)
+        space_set_reserve(size_bytes);
+    return 0;
+}
+
 static int parse_logs(const struct cli_arguments *arguments, struct agent_options *agent,
                       struct error *error)
 {
@@ -397,6 +412,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
             0 ||
         parse_objects_max(cli_value(arguments, "max-objects"), &agent.objects_max, &error) < 0 ||
         parse_logs(arguments, &agent, &error) < 0 || parse_audit(arguments, &agent, &error) < 0 ||
+        apply_disk_reserve(arguments, &error) < 0 ||
         parse_prefetch_budget(cli_value(arguments, "prefetch-budget"), &agent, &error) < 0 ||
         add_each(arguments, "join", AGENT_JOIN_MAX, add_join, &agent, &pieces, &error) < 0 ||
         add_each(arguments, "trusted-proxies", AGENT_RANGES_MAX, add_trusted_proxies, &agent,

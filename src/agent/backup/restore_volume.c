@@ -56,8 +56,7 @@ static int extract(const struct target *target, const char *snapshot_id,
                                                        .path = TARGET_VOLUME_DIR,
                                                        .to_fd = staging->data_fd,
                                                        .links_fd = staging->links_fd,
-                                                       .free_percent_min =
-                                                           staging->free_percent_min};
+                                                       .free_level = staging->free_level};
     return repository_restore(target->repository, &options, error);
 }
 

@@ -142,7 +142,7 @@ int target_open(const struct agent *agent, const json_t *settings, const atomic_
         share_disk(url, "/") || share_disk(url, agent->options->data_dir);
     const struct storage_options options = {
         .directory = url,
-        .free_percent_min = ret_target->is_on_local_disk ? VOLUME_FREE_PERCENT_MIN : 0,
+        .free_level = ret_target->is_on_local_disk ? SPACE_COPIES : SPACE_NONE,
         .cancelled = cancelled};
     return storage_open(&options, &ret_target->storage, error);
 }

@@ -17,11 +17,10 @@
 #include "os/space.h"
 #include "runtime/runtime.h"
 
-#define CLUSTER_NAME     "_cluster"
-#define CACHE_BYTES_MAX  ((uint64_t)10 << 30)
-#define UNUSED_S_MAX     ((uint64_t)7 * 24 * 3600)
-#define FREE_PERCENT_MIN 10
-#define MEASURE_MS_MAX   10000
+#define CLUSTER_NAME    "_cluster"
+#define CACHE_BYTES_MAX ((uint64_t)10 << 30)
+#define UNUSED_S_MAX    ((uint64_t)7 * 24 * 3600)
+#define MEASURE_MS_MAX  10000
 
 /* The name includes the namespace's UID, so that a later namespace does not inherit the cache. */
 static void format_name(struct agent *agent, const char *namespace_name, char name[static NAME_MAX])
@@ -75,7 +74,7 @@ static bool is_wanted(struct agent *agent, int dir_fd, const char *name)
     return strcmp(name, current) == 0 && (is_cluster || strchr(name, '.') != NULL) &&
            fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
            (uint64_t)status.st_mtime + UNUSED_S_MAX > agent_now().wall_ms / 1000 &&
-           space_of_fd(dir_fd, &disk) == 0 && space_keeps_bytes(&disk, FREE_PERCENT_MIN, 0);
+           space_of_fd(dir_fd, &disk) == 0 && space_keeps_bytes(&disk, SPACE_PODS, 0);
 }
 
 void cache_mounts_expire(struct agent *agent)

@@ -13,11 +13,6 @@
 #include "prefetch_list.h"
 #include "pulls.h"
 
-/* Images are fetched only while this much of the disk and of its inodes stays free. */
-#define FREE_PERCENT_MIN 25
-/* Below this, prefetched images are removed. That is before other images are pruned, at 15%, and
- * before pods are evicted, at 10%. */
-#define FREE_PERCENT_LOW 20
 /* The timer's interval during a scan or a job, and otherwise. */
 #define BUSY_MS 100
 #define IDLE_MS 1000
@@ -58,7 +53,7 @@ struct prefetch {
 
 struct free_space {
     uint64_t budget_bytes;
-    uint64_t spare_bytes, spare_files; /* What is free beyond FREE_PERCENT_MIN. */
+    uint64_t spare_bytes, spare_files; /* What is free beyond SPACE_PREFETCH. */
     bool is_low;
 };
 
@@ -75,16 +70,17 @@ static struct free_space measure_disk(const struct agent_options *options)
         return (struct free_space){.is_low = true};
     /* A file system that allocates inodes on demand reports none. */
     uint64_t free_files = info.total_files > 0 ? info.free_files : UINT32_MAX;
-    uint64_t spare_bytes = surplus(info.free_bytes, info.total_bytes / 100 * FREE_PERCENT_MIN);
+    uint64_t spare_bytes = space_available_bytes(&info, SPACE_PREFETCH);
     return (struct free_space){
         .budget_bytes =
             options->prefetch_bytes + info.total_bytes / 100 * options->prefetch_percent,
         .spare_bytes = spare_bytes,
         /* Each file takes a block, however small it is. */
-        .spare_files = min_u64(surplus(free_files, info.total_files / 100 * FREE_PERCENT_MIN),
-                               spare_bytes / info.block_bytes),
-        .is_low = !space_keeps_bytes(&info, FREE_PERCENT_LOW, 0) ||
-                  !space_keeps_files(&info, FREE_PERCENT_LOW),
+        .spare_files =
+            min_u64(surplus(free_files, space_level_files(info.total_files, SPACE_PREFETCH)),
+                    spare_bytes / info.block_bytes),
+        .is_low =
+            !space_keeps_bytes(&info, SPACE_AMPLE, 0) || !space_keeps_files(&info, SPACE_AMPLE),
     };
 }
 

@@ -270,7 +270,7 @@ void prune_if_full(struct agent *agent)
     if (now_boot_ms < agent->images->prune_boot_ms ||
         space_of_path(agent->options->data_dir, &disk) != 0)
         return;
-    const bool is_full = !space_keeps_bytes(&disk, PRUNE_FREE_PERCENT, 0);
+    const bool is_full = !space_keeps_bytes(&disk, SPACE_IMAGES, 0);
     if (!is_full && !agent->images->lacks_space)
         return;
     struct prune *prune = prune_new(agent, on_pruned, agent);

@@ -21,9 +21,7 @@ void prune_or_remove(void *context, const char *name,
  * Does nothing while an earlier call is in progress. */
 void prune_copies(struct agent *agent, struct image_strings *names);
 
-/* Removes unused images when less than PRUNE_FREE_PERCENT of the disk is free, which is the
- * kubelet's threshold, or after a pull has lacked space. */
+/* Removes unused images when less than SPACE_IMAGES is free, or after a pull has lacked space. */
 void prune_if_full(struct agent *agent);
-#define PRUNE_FREE_PERCENT 15
 
 #endif

@@ -70,13 +70,12 @@ static int session_open(struct session *session, bool may_create, struct error *
     const struct repository_options options = {
         .path = VOLUME_REPOSITORY, .password = PASSWORD, .may_create = may_create};
     buf_auto_t path = BUF_INIT;
-    bool is_open =
-        volume_snapshots_directory(store->data_dir, store->volume, &path, error) == 0 &&
-        storage_open(&(struct storage_options){.directory = buf_text(&path),
-                                               .free_percent_min = VOLUME_FREE_PERCENT_MIN,
-                                               .cancelled = store->cancelled},
-                     &session->storage, error) == 0 &&
-        repository_open(session->storage, &options, &session->repository, error) == 0;
+    bool is_open = volume_snapshots_directory(store->data_dir, store->volume, &path, error) == 0 &&
+                   storage_open(&(struct storage_options){.directory = buf_text(&path),
+                                                          .free_level = SPACE_COPIES,
+                                                          .cancelled = store->cancelled},
+                                &session->storage, error) == 0 &&
+                   repository_open(session->storage, &options, &session->repository, error) == 0;
     return is_open ? load(session, error) : -1;
 }
 
@@ -213,8 +212,7 @@ static int extract(const struct session *session, const char *id, uint64_t stagi
                                                        .path = SOURCE,
                                                        .to_fd = staging.data_fd,
                                                        .links_fd = staging.links_fd,
-                                                       .free_percent_min =
-                                                           staging.free_percent_min};
+                                                       .free_level = staging.free_level};
     if (result == 0)
         result = repository_restore(session->repository, &options, error);
     volume_staging_close(&staging);

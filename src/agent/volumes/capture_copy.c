@@ -36,7 +36,7 @@ static int create_mirror(struct capture_tree *tree, struct error *error)
                               &staging, error) == 0) {
         fd_auto_t fd = openat(staging.data_fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         tree->mirror = dirtree_mirror_new(fd, error);
-        tree->free_percent_min = staging.free_percent_min;
+        tree->free_level = staging.free_level;
     }
     volume_staging_close(&staging);
     return tree->mirror == NULL ? -1 : 0;
@@ -76,9 +76,8 @@ static int choose_for_directory(struct capture_tree *tree, struct error *error)
     return fits || result < 0
                ? result
                : error_set(error, ERROR_NO_SPACE,
-                           "a copy of the volume (%" PRIu64 " MiB) would leave less than %d%% of "
-                           "the disk free",
-                           size.bytes >> 20, VOLUME_FREE_PERCENT_MIN);
+                           "a copy of the volume (%" PRIu64 " MiB) " SPACE_TOO_LITTLE,
+                           size.bytes >> 20);
 }
 
 void capture_copy_drop(struct capture_tree *tree)
@@ -143,7 +142,7 @@ int capture_copy_update(struct capture_tree *tree, struct dirtree_pass pass,
         return 0;
     fd_auto_t from_fd = open(tree->source.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     pass.from_fd = from_fd;
-    pass.free_percent_min = tree->free_percent_min;
+    pass.free_level = tree->free_level;
     return from_fd < 0 ? error_set_errno(error, errno, "cannot open the volume")
                        : dirtree_mirror_update(tree->mirror, &pass, ret_cost, error);
 }

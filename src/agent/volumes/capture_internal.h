@@ -11,6 +11,7 @@
 #include "capture.h"
 #include "dirtree/mirror.h"
 #include "model/kind.h"
+#include "os/space.h"
 
 /* The data of a PVC. */
 struct capture_source {
@@ -36,7 +37,7 @@ struct capture_tree {
     enum capture_method method;
     struct dirtree_mirror *mirror; /* NULL until a round creates it. */
     uint64_t dedicated_bytes;      /* For the mirror. */
-    uint32_t free_percent_min;     /* Of the mirror's file system. */
+    enum space_level free_level;   /* Of the mirror's file system. */
     int fd;                        /* The capture, if it is not a mirror; otherwise -1. */
     uint64_t cpu_ms;               /* What the last pass cost. */
     uint64_t snapshot_id;          /* 0 if there is none. */

@@ -198,8 +198,8 @@ const struct cli_command command_image_prune = {
     .summary = "Remove unused images from a node",
     .description =
         "Removes images that no workload or earlier revision references, that were not loaded\n"
-        "manually, and that no container uses. Nodes prune automatically when less than 15% of\n"
-        "their disk is free.",
+        "manually, and that no container uses. Nodes prune automatically when their disk\n"
+        "is almost full.",
     .examples = "shoal image prune",
     .remote = true,
     .run = run_prune,

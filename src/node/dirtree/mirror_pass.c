@@ -44,9 +44,7 @@ static bool fail(struct refresh *refresh, const char *name)
     else if (errnum == ECANCELED)
         (void)error_set(error, ERROR_UNAVAILABLE, "canceled");
     else if (errnum == ENOSPC)
-        (void)error_set(error, ERROR_NO_SPACE,
-                        "the copy would leave less than %u%% of the disk free",
-                        refresh->pass->free_percent_min);
+        (void)error_set(error, ERROR_NO_SPACE, "the copy " SPACE_TOO_LITTLE);
     else if (errnum == EMLINK)
         (void)error_set(error, ERROR_LIMIT,
                         "there are more than %zu files, or a file has too many hard links",

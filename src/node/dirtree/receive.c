@@ -40,12 +40,10 @@ int space_check_ahead(const struct space_check *check, uint64_t size_bytes, stru
 {
     struct space disk;
     if (space_of_fd(check->fd, &disk) < 0 ||
-        (space_keeps_bytes(&disk, check->free_percent_min, size_bytes) &&
-         space_keeps_files(&disk, check->free_percent_min)))
+        (space_keeps_bytes(&disk, check->free_level, size_bytes) &&
+         space_keeps_files(&disk, check->free_level)))
         return 0;
-    return error_set(error, ERROR_NO_SPACE,
-                     "the received data would leave less than %u%% of the disk free",
-                     check->free_percent_min);
+    return error_set(error, ERROR_NO_SPACE, "the received data " SPACE_TOO_LITTLE);
 }
 
 int space_check_add(struct space_check *check, uint64_t written_bytes, struct error *error)
@@ -221,14 +219,13 @@ static int take_all(struct receiver *receiver)
 int receive_records(struct record_reader *in, const struct dirtree_receive_options *options,
                     uint64_t *ret_digest)
 {
-    struct receiver receiver = {
-        .options = options,
-        .in = in,
-        .dir_fd = fcntl(options->to_fd, F_DUPFD_CLOEXEC, 0),
-        .depth = 1,
-        .file_fd = -1,
-        .space = {.fd = options->to_fd, .free_percent_min = options->free_percent_min},
-        .name = "."};
+    struct receiver receiver = {.options = options,
+                                .in = in,
+                                .dir_fd = fcntl(options->to_fd, F_DUPFD_CLOEXEC, 0),
+                                .depth = 1,
+                                .file_fd = -1,
+                                .space = {.fd = options->to_fd, .free_level = options->free_level},
+                                .name = "."};
     int result = receiver.dir_fd < 0 ? fail(&receiver, "open") : take_all(&receiver);
     if (result == 0)
         *ret_digest = in->record.numbers[0];

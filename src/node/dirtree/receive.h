@@ -2,13 +2,14 @@
 #ifndef SHOAL_DIRTREE_RECEIVE_H
 #define SHOAL_DIRTREE_RECEIVE_H
 
+#include "os/space.h"
 #include "record.h"
 
 #define INODE_BYTES 4096 /* Disk space assumed for each entry. */
 
 struct space_check {
     int fd; /* Any file on the disk. */
-    uint32_t free_percent_min;
+    enum space_level free_level;
     uint64_t allowance_bytes; /* May be written before the next check. Start with 0. */
 };
 

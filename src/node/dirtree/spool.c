@@ -22,7 +22,7 @@ static int sync_disk(int fd, struct error *error)
 
 static int receive_journal(const struct dirtree_spool_options *options, struct record_reader *in)
 {
-    struct space_check space = {options->spool_fd, options->free_percent_min, 0};
+    struct space_check space = {options->spool_fd, options->free_level, 0};
     struct record_writer out = {.fd = create_file(options->spool_fd, SPOOL_JOURNAL, in->error),
                                 .error = in->error};
     if (out.fd < 0)
@@ -50,7 +50,7 @@ static int receive(const struct dirtree_spool_options *options, int stage_fd,
                    uint64_t *ret_stage_digest, struct error *error)
 {
     const struct dirtree_receive_options receiving = {
-        .to_fd = stage_fd, .links_fd = -1, .free_percent_min = options->free_percent_min};
+        .to_fd = stage_fd, .links_fd = -1, .free_level = options->free_level};
     MEM_AUTO struct record_reader *in = MEM_NEW(struct record_reader);
     in->source = options->source;
     in->error = error;
@@ -73,7 +73,7 @@ static int verify_stage(const struct dirtree_spool_options *options, int stage_f
 static int reserve(const struct dirtree_spool_options *options, uint64_t size_bytes,
                    struct error *error)
 {
-    const struct space_check space = {options->spool_fd, options->free_percent_min, 0};
+    const struct space_check space = {options->spool_fd, options->free_level, 0};
     if (space_check_ahead(&space, size_bytes, error) < 0)
         return -1;
     int fd = create_file(options->spool_fd, SPOOL_RESERVE, error);

@@ -51,7 +51,7 @@ int update_check_space(const struct dirtree_pass *pass, int fd)
     if (space_of_fd(fd, &disk) < 0)
         return -1;
     errno = ENOSPC;
-    return space_keeps_bytes(&disk, pass->free_percent_min, 0) ? 0 : -1;
+    return space_keeps_bytes(&disk, pass->free_level, 0) ? 0 : -1;
 }
 
 /* ---- Contents */

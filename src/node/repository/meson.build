@@ -33,6 +33,6 @@ repository_lib = static_library('repository', combine ? units : files(
   ),
   include_directories: repository_inc, dependencies: [repository_libraries, dirtree_private_dep],
   c_args: gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())])
-repository_dep = declare_dependency(link_with: repository_lib, include_directories: repository_inc, dependencies: [base_dep])
+repository_dep = declare_dependency(link_with: repository_lib, include_directories: repository_inc, dependencies: [base_dep, os_dep])
 # Exposes the internal headers to tests.
 repository_private_dep = declare_dependency(include_directories: '.', dependencies: [repository_dep, repository_libraries])

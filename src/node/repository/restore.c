@@ -258,8 +258,7 @@ int repository_restore(struct repository *repository,
     const struct dirtree_receive_options receiving = {.source = {next_piece, restore},
                                                       .to_fd = options->to_fd,
                                                       .links_fd = options->links_fd,
-                                                      .free_percent_min =
-                                                          options->free_percent_min};
+                                                      .free_level = options->free_level};
     uint64_t unused_digest = 0;
     int result = origin_open(&restore->origin, repository, options->snapshot_id, options->path,
                              S_IFDIR, error);

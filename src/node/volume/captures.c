@@ -47,7 +47,7 @@ int volume_capture_copy(const char *data_dir, uint64_t id, uint64_t dedicated_by
                        : volume_open_directory(staging.data_fd, "..", false);
     const struct dirtree_pass pass = {.from_fd = from_fd,
                                       .is_final = true,
-                                      .free_percent_min = staging.free_percent_min,
+                                      .free_level = staging.free_level,
                                       .cancelled = cancelled};
     struct dirtree_mirror *mirror =
         error->code == ERROR_NONE ? dirtree_mirror_new(fd, error) : NULL;

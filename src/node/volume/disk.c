@@ -14,8 +14,6 @@
 /* A pod with one container and a service account needs about half as many inodes. */
 #define POD_FILES_COUNT   64
 #define SPARE_FILES_COUNT (4 * POD_FILES_COUNT)
-/* Above the 15% at which images are pruned, so that the files are never the reason for that. */
-#define SPARE_FREE_PERCENT_MIN 16
 
 bool volume_disk_space(const char *data_dir, struct space *ret_space)
 {
@@ -52,8 +50,8 @@ void volume_spare_keep(const char *data_dir)
     struct space space;
     char name[16];
     if (space_of_path(data_dir, &space) != 0 ||
-        !space_keeps_bytes(&space, SPARE_FREE_PERCENT_MIN, SPARE_FILES_COUNT * SPARE_FILE_BYTES) ||
-        !space_keeps_files(&space, SPARE_FREE_PERCENT_MIN))
+        !space_keeps_bytes(&space, SPACE_IMAGES, SPARE_FILES_COUNT * SPARE_FILE_BYTES) ||
+        !space_keeps_files(&space, SPACE_IMAGES))
         return;
     fd_auto_t dir_fd = volume_open_below(data_dir, SPARE, true, &ignored);
     if (dir_fd < 0 || faccessat(dir_fd, spare_name(SPARE_FILES_COUNT - 1, name), F_OK, 0) == 0)

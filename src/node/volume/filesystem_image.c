@@ -22,8 +22,6 @@
 #define PATH_BYTES   64
 #define LOOP_PREFIX  "/dev/loop"
 #define SECTOR_BYTES 4096
-/* Growth is planned with a larger margin. This one is for space that the image had before. */
-#define RESERVE_FREE_PERCENT_MIN 5
 /* Another process can take a free loop device before this one does. */
 #define ATTACH_ATTEMPTS_MAX 64
 /* A discard would give reserved blocks back to the host. Checksums fail for programs that change a
@@ -292,7 +290,7 @@ int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error)
     uint64_t allocated_bytes = (uint64_t)image.st_blocks * 512;
     if (image_bytes > allocated_bytes &&
         (space_of_fd(fs_fd, &host) < 0 ||
-         !space_keeps_bytes(&host, RESERVE_FREE_PERCENT_MIN, image_bytes - allocated_bytes)))
+         !space_keeps_bytes(&host, SPACE_CRITICAL, image_bytes - allocated_bytes)))
         return error_set(
             error, ERROR_NO_SPACE,
             "%" PRIu64

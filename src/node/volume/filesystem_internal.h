@@ -5,6 +5,7 @@
 
 #include <sys/stat.h>
 
+#include "os/space.h"
 #include "volume/filesystem.h"
 #include "volume_internal.h"
 
@@ -13,8 +14,6 @@
 #define FS_MOUNT     "mnt"
 #define FS_SNAPSHOTS "captures"
 #define FS_ID_BYTES  17
-/* Replaces VOLUME_FREE_PERCENT_MIN inside a dedicated file system, whose space is its own. */
-#define FS_FREE_PERCENT_MIN 2
 /* The smallest file system that can take a snapshot. */
 #define FS_OVERHEAD_BYTES ((uint64_t)256 << 20)
 
@@ -39,9 +38,9 @@ int volume_fs_release(int volumes_fd, const char *parent, const char *name);
  */
 uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t data_bytes);
 
-/* Extends the file system to `size_bytes`, if that leaves `free_percent_min` of the host's disk. */
+/* Extends the file system to `size_bytes`, if that leaves `free_level` of the host's disk. */
 void volume_fs_enlarge(const char *data_dir, uint64_t id, uint64_t size_bytes,
-                       unsigned free_percent_min);
+                       enum space_level free_level);
 
 /* ---- filesystem_image.c: one file system, whose directory is `fs_fd` */
 

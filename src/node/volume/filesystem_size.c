@@ -5,8 +5,6 @@
 #include "os/file.h"
 
 #define MIB ((uint64_t)1 << 20)
-/* Space that no data needs yet is reserved only if this much of the host's disk remains free. */
-#define AMPLE_FREE_PERCENT 20
 /* A file system that grows with its data keeps this much free, or an eighth of its size. */
 #define SPARE_BYTES_MIN (1024 * MIB)
 #define STEP_BYTES_MIN  (64 * MIB)
@@ -14,12 +12,6 @@
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
-}
-
-static uint64_t room_bytes(const struct space *host, unsigned free_percent)
-{
-    uint64_t kept_bytes = host->total_bytes / 100 * free_percent;
-    return host->free_bytes > kept_bytes ? host->free_bytes - kept_bytes : 0;
 }
 
 /* A request can have any value, but no disk has 2^60 bytes. */
@@ -44,7 +36,7 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
     uint64_t free_bytes = smaller(usage.free_bytes, usage.size_bytes);
     uint64_t used_bytes = usage.size_bytes - free_bytes;
     if (is_limited && full_bytes > usage.size_bytes &&
-        full_bytes - usage.size_bytes <= room_bytes(host, AMPLE_FREE_PERCENT))
+        full_bytes - usage.size_bytes <= space_available_bytes(host, SPACE_AMPLE))
         return full_bytes;
     if (request.growth == VOLUME_FS_FIXED ||
         free_bytes >= spare_bytes(request.growth, usage.size_bytes))
@@ -54,7 +46,7 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
     if (is_limited && used_bytes <= full_bytes)
         wanted_bytes = smaller(wanted_bytes, full_bytes);
     wanted_bytes =
-        smaller(wanted_bytes, usage.size_bytes + room_bytes(host, VOLUME_FREE_PERCENT_MIN)) / MIB *
+        smaller(wanted_bytes, usage.size_bytes + space_available_bytes(host, SPACE_COPIES)) / MIB *
         MIB;
     return wanted_bytes >= usage.size_bytes + STEP_BYTES_MIN ? wanted_bytes : usage.size_bytes;
 }
@@ -72,7 +64,7 @@ uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t d
         size_bytes = volume_fs_plan((struct volume_fs_request){.growth = VOLUME_FS_UNLIMITED},
                                     needed, &host);
     if (data_bytes == 0)
-        size_bytes = smaller(size_bytes, room_bytes(&host, AMPLE_FREE_PERCENT) / MIB * MIB);
+        size_bytes = smaller(size_bytes, space_available_bytes(&host, SPACE_AMPLE) / MIB * MIB);
     return size_bytes >= needed.size_bytes + FS_OVERHEAD_BYTES ? size_bytes : 0;
 }
 
@@ -102,7 +94,7 @@ int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_reque
 }
 
 void volume_fs_enlarge(const char *data_dir, uint64_t id, uint64_t size_bytes,
-                       unsigned free_percent_min)
+                       enum space_level free_level)
 {
     struct volume_fs_usage usage;
     struct space host;
@@ -113,7 +105,7 @@ void volume_fs_enlarge(const char *data_dir, uint64_t id, uint64_t size_bytes,
     size_bytes = size_bytes / MIB * MIB;
     if (volume_fs_measure(fs_fd, &usage, &ERROR_INIT) == 0 && space_of_fd(fs_fd, &host) == 0 &&
         size_bytes >= usage.size_bytes + STEP_BYTES_MIN &&
-        size_bytes - usage.size_bytes <= room_bytes(&host, free_percent_min))
+        size_bytes - usage.size_bytes <= space_available_bytes(&host, free_level))
         (void)volume_fs_reserve(fs_fd, size_bytes, &ERROR_INIT);
     volume_fs_unlock(fs_fd);
 }

@@ -12,8 +12,7 @@ static int receive(const struct volume_arrival *arrival, const struct volume_sta
     const struct dirtree_receive_options receiving = {.source = arrival->source,
                                                       .to_fd = staging->data_fd,
                                                       .links_fd = staging->links_fd,
-                                                      .free_percent_min =
-                                                          staging->free_percent_min};
+                                                      .free_level = staging->free_level};
     if (dirtree_receive(&receiving, ret_digest, error) < 0)
         return -1;
     return dirtree_remove_contents(staging->links_fd, 0) == 0
@@ -58,6 +57,5 @@ uint64_t volume_available_bytes(const char *data_dir)
         return 0;
     if (disk.total_bytes == 0)
         return INT64_MAX;
-    uint64_t reserved_bytes = disk.total_bytes / 100 * VOLUME_FREE_PERCENT_MIN;
-    return disk.free_bytes > reserved_bytes ? disk.free_bytes - reserved_bytes : 0;
+    return space_available_bytes(&disk, SPACE_COPIES);
 }

@@ -12,9 +12,6 @@
 
 /* A recorded time that is further in the future came from a wrong clock, and is ignored. */
 #define CLOCK_SKEW_MS_MAX 60000
-/* A replica that is new, or has grown by more than a tenth, must leave this much of the disk free.
- * The space down to VOLUME_FREE_PERCENT_MIN is thus left for refreshing the others. */
-#define ADMISSION_FREE_PERCENT_MIN 20
 
 struct replica_update {
     struct replica_update_options options;
@@ -274,6 +271,7 @@ static int expect_end(const struct dirtree_source *source, struct error *error)
                : error_set(error, ERROR_CORRUPT, "the received volume data is corrupt");
 }
 
+/* A replica that is new, or has grown by a tenth, must leave space for refreshing the others. */
 static bool needs_admission(const struct replica_update *update, const struct volume_delta *delta)
 {
     uint64_t admitted_bytes = update->replica.record.admitted_bytes;
@@ -295,29 +293,27 @@ static void make_room(const struct replica_update *update, const struct volume_d
         size_bytes = space.total_bytes + space.total_bytes / 4;
     if (id != 0)
         volume_fs_enlarge(replica->data_dir, id, size_bytes + FS_OVERHEAD_BYTES,
-                          update->options.is_move ? VOLUME_FREE_PERCENT_MIN
-                                                  : ADMISSION_FREE_PERCENT_MIN);
+                          update->options.is_move ? SPACE_COPIES : SPACE_AMPLE);
 }
 
-static uint32_t free_percent_min(const struct replica_update *update,
-                                 const struct volume_delta *delta)
+static enum space_level free_level(const struct replica_update *update,
+                                   const struct volume_delta *delta)
 {
     if (volume_fs_of(update->replica.fd, DATA) != 0)
-        return FS_FREE_PERCENT_MIN;
-    return !update->options.is_move && needs_admission(update, delta) ? ADMISSION_FREE_PERCENT_MIN
-                                                                      : VOLUME_FREE_PERCENT_MIN;
+        return SPACE_LAST;
+    return !update->options.is_move && needs_admission(update, delta) ? SPACE_AMPLE : SPACE_COPIES;
 }
 
 static int spool(const struct replica_update *update, const struct volume_delta *delta,
                  const struct dirtree_source *source, struct error *error)
 {
     const struct locked_replica *replica = &update->replica;
-    const uint32_t percent = free_percent_min(update, delta);
+    const enum space_level level = free_level(update, delta);
     make_room(update, delta, false);
     const struct dirtree_spool_options spooling = {.source = *source,
                                                    .tree_fd = replica->data_fd,
                                                    .spool_fd = replica_open_spool(replica, true),
-                                                   .free_percent_min = percent,
+                                                   .free_level = level,
                                                    .is_live = delta->is_live,
                                                    .cancelled = replica->cancelled};
     int result = spooling.spool_fd < 0

@@ -240,8 +240,7 @@ int volume_stage(int volumes_fd, int dir_fd, uint64_t dedicated_bytes,
                  struct volume_staging *ret_staging, struct error *error)
 {
     ret_staging->data_fd = volume_create_data(volumes_fd, dir_fd, dedicated_bytes);
-    ret_staging->free_percent_min =
-        volume_fs_of(dir_fd, DATA) != 0 ? FS_FREE_PERCENT_MIN : VOLUME_FREE_PERCENT_MIN;
+    ret_staging->free_level = volume_fs_of(dir_fd, DATA) != 0 ? SPACE_LAST : SPACE_COPIES;
     if (ret_staging->data_fd >= 0)
         ret_staging->links_fd = volume_open_directory(ret_staging->data_fd, "../data-links", true);
     return ret_staging->links_fd >= 0

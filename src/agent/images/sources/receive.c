@@ -25,10 +25,8 @@
 /* After this much silence, the connection to a peer is opened again. */
 #define SILENCE_MS_MAX 10000
 /* The transfer fails if a peer cannot be reached, or sends none of its copy, for this long. */
-#define STALL_MS_MAX 30000
-/* Stays above the threshold at which pods are evicted. */
-#define FREE_PERCENT_MIN 12
-#define LAYER_BYTES_MAX  ((uint64_t)3 << 40) /* More than any download. */
+#define STALL_MS_MAX    30000
+#define LAYER_BYTES_MAX ((uint64_t)3 << 40) /* More than any download. */
 
 /* The result of a transfer that was stopped because the plan has changed. */
 #define REPLANNED 1
@@ -88,14 +86,13 @@ static int check_space(const struct reception *reception, struct error *error)
     const uint64_t rest_bytes =
         total_bytes > reception->have_bytes ? total_bytes - reception->have_bytes : 0;
     if (space_of_path(reception->agent->options->data_dir, &disk) < 0 ||
-        (space_keeps_bytes(&disk, FREE_PERCENT_MIN, 2 * rest_bytes) &&
-         space_keeps_files(&disk, FREE_PERCENT_MIN)))
+        (space_keeps_bytes(&disk, SPACE_COPIES, 2 * rest_bytes) &&
+         space_keeps_files(&disk, SPACE_COPIES)))
         return 0;
     return error_set(error, ERROR_NO_SPACE,
-                     "node %s needs %llu MB more, while %d%% of its disk must stay free; `shoal "
+                     "node %s needs %llu MB more, beyond the reserve of its disk; `shoal "
                      "image prune` removes unused data",
-                     reception->agent->name, (unsigned long long)(2 * rest_bytes / 1000000),
-                     FREE_PERCENT_MIN);
+                     reception->agent->name, (unsigned long long)(2 * rest_bytes / 1000000));
 }
 
 uint64_t source_missing_bytes(const struct agent *agent, uint64_t size_bytes)
@@ -103,8 +100,8 @@ uint64_t source_missing_bytes(const struct agent *agent, uint64_t size_bytes)
     struct space disk;
     if (space_of_path(agent->options->data_dir, &disk) < 0)
         return 0;
-    const uint64_t needed_bytes =
-        2 * min_u64(size_bytes, disk.total_bytes) + disk.total_bytes / 100 * FREE_PERCENT_MIN;
+    const uint64_t needed_bytes = 2 * min_u64(size_bytes, disk.total_bytes) +
+                                  space_level_bytes(disk.total_bytes, SPACE_COPIES);
     return needed_bytes > disk.free_bytes ? needed_bytes - disk.free_bytes : 0;
 }
 

@@ -6,11 +6,6 @@
 #include "model/units/display.h"
 
 #define ALMOST_FULL_PERCENT 90
-/* Deleted files that are still open take space that no walk finds. */
-#define DEDICATED_FREE_PERCENT_MIN 5
-/* A disk is low at the thresholds of disk pressure (node/runtime/policy/evict.h). */
-#define LOW_BYTES_PERCENT 10
-#define LOW_FILES_PERCENT 5
 /* Names are added up to this length. The rest of a problem's message is for the number of others.
  */
 #define NAMES_BYTES_MAX 220
@@ -28,7 +23,8 @@ enum volume_fill survey_fill_of(const struct surveyed_volume *volume)
         return VOLUME_FILL_NORMAL;
     if (used_bytes > volume->size_bytes)
         return VOLUME_FILL_OVER_SIZE;
-    if (volume->dedicated_free_bytes < volume->dedicated_bytes / 100 * DEDICATED_FREE_PERCENT_MIN)
+    /* Deleted files that are still open take space that no walk finds. */
+    if (volume->dedicated_free_bytes < space_level_bytes(volume->dedicated_bytes, SPACE_CRITICAL))
         return VOLUME_FILL_ALMOST_FULL;
     return volume->is_enforced && used_bytes >= volume->size_bytes / 100 * ALMOST_FULL_PERCENT
                ? VOLUME_FILL_ALMOST_FULL
@@ -62,13 +58,13 @@ void survey_describe_fill(const struct volume_survey *survey, enum volume_fill f
 
 static bool lacks_bytes(const struct volume_survey *survey)
 {
-    return !space_keeps_bytes(&survey->disk, LOW_BYTES_PERCENT, 0);
+    return !space_keeps_bytes(&survey->disk, SPACE_PODS, 0);
 }
 
 bool survey_disk_is_low(const struct volume_survey *survey)
 {
     return survey->disk.total_bytes > 0 &&
-           (lacks_bytes(survey) || !space_keeps_files(&survey->disk, LOW_FILES_PERCENT));
+           (lacks_bytes(survey) || !space_keeps_files(&survey->disk, SPACE_CRITICAL));
 }
 
 static uint64_t excess_bytes_of(const struct surveyed_volume *volume)
@@ -115,12 +111,13 @@ static void add_consumer(const struct volume_survey *survey, const char *what, c
 
 void survey_describe_disk(const struct volume_survey *survey, struct buf *text)
 {
-    const uint64_t total =
-        lacks_bytes(survey) ? survey->disk.total_bytes : survey->disk.total_files;
+    const uint64_t reserve = lacks_bytes(survey)
+                                 ? space_level_bytes(survey->disk.total_bytes, SPACE_PODS)
+                                 : space_level_files(survey->disk.total_files, SPACE_PODS);
     const uint64_t all = amount_of(survey, &survey->all), trash = amount_of(survey, &survey->trash);
     const struct surveyed_volume *blamed = NULL;
     uint64_t most = 0, data = 0;
-    if (!survey_disk_is_low(survey) || all < total / 100 * LOW_BYTES_PERCENT)
+    if (!survey_disk_is_low(survey) || all < reserve)
         return;
     for (size_t i = 0; i < survey->count; i++) {
         const struct surveyed_volume *volume = &survey->volumes[i];

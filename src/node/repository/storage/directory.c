@@ -21,7 +21,7 @@
 struct directory {
     struct storage storage;
     int fd;
-    uint32_t free_percent_min;
+    enum space_level free_level;
 };
 
 /* Opens the directory that contains `path`, and returns the file's name in it. */
@@ -84,7 +84,7 @@ static bool has_space(const struct directory *directory, size_t size_bytes)
 {
     struct space disk;
     return space_of_fd(directory->fd, &disk) < 0 ||
-           space_keeps_bytes(&disk, directory->free_percent_min, size_bytes);
+           space_keeps_bytes(&disk, directory->free_level, size_bytes);
 }
 
 /* Returns 0, or -1 with errno. */
@@ -112,11 +112,9 @@ static int directory_write(struct storage *storage, const char *path, struct byt
 {
     const struct directory *directory = (struct directory *)storage;
     const char *name = NULL;
-    if (!may_use_reserve && directory->free_percent_min > 0 &&
+    if (!may_use_reserve && directory->free_level != SPACE_NONE &&
         !has_space(directory, contents.size_bytes))
-        return error_set(error, ERROR_NO_SPACE,
-                         "more data would leave less than %u%% of the repository's disk free",
-                         directory->free_percent_min);
+        return error_set(error, ERROR_NO_SPACE, "more data in the repository " SPACE_TOO_LITTLE);
     fd_auto_t dir_fd = open_parent(directory, path, true, &name);
     int result = dir_fd < 0 ? -1 : write_atomically(dir_fd, name, contents);
     return result < 0 ? error_set_errno(error, errno, "cannot write %s", path) : 0;
@@ -217,7 +215,7 @@ int storage_open_directory(const struct storage_options *options, struct storage
         return error_set(error, ERROR_INVALID, "cannot open the directory %s: %s",
                          options->directory, strerror(errno));
     struct directory *directory = MEM_NEW(struct directory);
-    *directory = (struct directory){{.backend = &backend}, fd, options->free_percent_min};
+    *directory = (struct directory){{.backend = &backend}, fd, options->free_level};
     *ret_storage = &directory->storage;
     return 0;
 }

@@ -5,13 +5,9 @@
 #include "base/memory.h"
 #include "lifecycle/retired.h"
 #include "os/clock.h"
+#include "os/space.h"
 #include "runtime/log.h"
 
-/* Archives yield this many percentage points before pods are evicted. */
-#define MARGIN_PERCENT 2
-/* Archives keep this much of a full file system, so that a pod that fills it cannot erase them all.
- */
-#define KEPT_PERCENT 1
 /* An archive has at least two directories and two files. */
 #define ARCHIVE_FILES_MIN 4
 
@@ -201,25 +197,27 @@ static void enforce(struct runtime *runtime, enum log_root root, uint64_t bytes_
         worker_post(&runtime->background, &job->job);
 }
 
-/* Returns how much of `used` may remain if `free` must reach `percent` of `total`. One unit of
- * `used` occupies `weight` units of `total`. */
-static uint64_t allowance(uint64_t used, uint64_t weight, uint64_t free, uint64_t total,
-                          uint64_t percent)
+/* Returns how much of `used` may remain if `free` must reach `wanted`. One unit of `used` occupies
+ * `weight` units of the disk. Archives keep `kept` of a full disk, so that a pod that fills it
+ * cannot erase them all. */
+static uint64_t allowance(uint64_t used, uint64_t weight, uint64_t free, uint64_t wanted,
+                          uint64_t kept)
 {
-    uint64_t wanted = total / 100 * (percent + MARGIN_PERCENT);
     uint64_t excess = free < wanted ? (wanted - free + weight - 1) / weight : 0;
-    uint64_t kept = total / 100 * KEPT_PERCENT / weight;
+    kept /= weight;
     return used >= excess + kept ? used - excess : kept;
 }
 
 static void trim(struct runtime *runtime, enum log_root root, const struct evict_disk *disk)
 {
     const struct total *total = &runtime->log_history->totals[root];
-    enforce(
-        runtime, root,
-        allowance(total->size_bytes, 1, disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT),
-        allowance(total->count, ARCHIVE_FILES_MIN, disk->free_files, disk->total_files,
-                  EVICT_FREE_FILES_PERCENT));
+    enforce(runtime, root,
+            allowance(total->size_bytes, 1, disk->free_bytes,
+                      space_level_bytes(disk->total_bytes, SPACE_COPIES),
+                      space_level_bytes(disk->total_bytes, SPACE_LAST)),
+            allowance(total->count, ARCHIVE_FILES_MIN, disk->free_files,
+                      space_level_files(disk->total_files, SPACE_PODS),
+                      space_level_files(disk->total_files, SPACE_LAST)));
 }
 
 void log_history_trim(struct runtime *runtime, const struct evict_disk *data_disk,

@@ -69,12 +69,11 @@ static int create_parents(const struct runtime *runtime)
     return fs_create_dirs(path, 0755);
 }
 
-/* Returns false if less than 1% of the space or inodes in LOG_DIR is free. */
 static bool has_room(const struct runtime *runtime)
 {
     struct space disk;
-    return space_of_path(runtime->log_dir, &disk) == 0 && space_keeps_bytes(&disk, 1, 0) &&
-           space_keeps_files(&disk, 1);
+    return space_of_path(runtime->log_dir, &disk) == 0 && space_keeps_bytes(&disk, SPACE_LAST, 0) &&
+           space_keeps_files(&disk, SPACE_LAST);
 }
 
 /* Creates the directory in LOG_DIR. The link comes first, so that a crash leaves no directory

@@ -2,8 +2,10 @@
 
 #include <stdio.h>
 
-/* A pod that uses less than 1/1000 of the disk is not evicted, because that would not help. */
-#define MIN_SHARE_DIVISOR 1000
+#include "os/space.h"
+
+/* A pod that uses less than 1/100 of the threshold is not evicted, because that would not help. */
+#define MIN_SHARE_DIVISOR 100
 
 /* A pod that takes this fraction of the threshold during disk pressure is making it worse. */
 #define GROWTH_DIVISOR 4
@@ -29,15 +31,15 @@ static const char *format(uint64_t bytes, char text[static QUANTITY_BYTES])
     return text;
 }
 
-static bool is_below(uint64_t free, uint64_t total, uint64_t percent)
+static bool is_low_on_bytes(const struct evict_disk *disk)
 {
-    return total > 0 && free < total / 100 * percent;
+    return disk->free_bytes < space_level_bytes(disk->total_bytes, SPACE_PODS);
 }
 
 bool evict_is_low(const struct evict_disk *disk)
 {
-    return is_below(disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT) ||
-           is_below(disk->free_files, disk->total_files, EVICT_FREE_FILES_PERCENT);
+    return is_low_on_bytes(disk) ||
+           disk->free_files < space_level_files(disk->total_files, SPACE_CRITICAL);
 }
 
 uint64_t evict_used_bytes(const struct evict_pod *pod)
@@ -132,15 +134,15 @@ static uint64_t excess_of(const struct shortage *shortage, const struct evict_po
 static struct shortage shortage_of(const struct evict_disk *disk, const struct evict_pod *pods,
                                    size_t count)
 {
-    const bool is_files = !is_below(disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT);
+    const bool is_files = !is_low_on_bytes(disk);
     struct shortage shortage = {
         .is_files = is_files,
         .total = is_files ? disk->total_files : disk->total_bytes,
         .free = is_files ? disk->free_files : disk->free_bytes,
         .of_volumes = is_files ? disk->volume_files : disk->volume_bytes,
     };
-    shortage.threshold =
-        shortage.total / 100 * (is_files ? EVICT_FREE_FILES_PERCENT : EVICT_FREE_PERCENT);
+    shortage.threshold = is_files ? space_level_files(shortage.total, SPACE_CRITICAL)
+                                  : space_level_bytes(shortage.total, SPACE_PODS);
     for (size_t i = 0; i < count; i++)
         shortage.of_pods += excess_of(&shortage, &pods[i]);
     return shortage;
@@ -163,7 +165,7 @@ size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods
     if (!evict_is_low(&later))
         return count;
     const struct shortage shortage = shortage_of(&later, pods, count);
-    uint64_t most = shortage.total / MIN_SHARE_DIVISOR;
+    uint64_t most = shortage.threshold / MIN_SHARE_DIVISOR;
     size_t largest = count;
     for (size_t i = 0; i < count; i++) {
         if (excess_of(&shortage, &pods[i]) <= most || !is_cause(&shortage, &pods[i]))

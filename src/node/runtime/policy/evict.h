@@ -7,10 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* There is disk pressure below these percentages of free bytes or inodes. */
-#define EVICT_FREE_PERCENT       10
-#define EVICT_FREE_FILES_PERCENT 5
-
 /* A container (writable layer and logs) or an emptyDir volume. */
 struct evict_part {
     const char *name;

@@ -285,11 +285,11 @@ static void report_pressure(struct runtime *runtime, const struct evict_disk *di
         return;
     eviction->is_low = is_low;
     eviction->pressures_count += is_low;
-    uint64_t free_percent = disk->free_bytes / (disk->total_bytes / 100 + 1);
-    if (free_percent < EVICT_FREE_PERCENT)
+    const uint64_t reserve_bytes = space_level_bytes(disk->total_bytes, SPACE_PODS);
+    if (disk->free_bytes < reserve_bytes)
         snprintf(reason, sizeof(reason),
-                 "disk is almost full: %llu%% of %s is free, less than %d%%",
-                 (unsigned long long)free_percent, runtime->data_dir, EVICT_FREE_PERCENT);
+                 "disk is almost full: %s has less than its reserve of %llu MiB free",
+                 runtime->data_dir, (unsigned long long)((reserve_bytes + (1 << 19)) >> 20));
     else
         snprintf(reason, sizeof(reason), "disk is running out of inodes in %s", runtime->data_dir);
     if (runtime->callbacks.on_disk_low != NULL)

@@ -24,8 +24,6 @@
 
 #define READY           "ready"
 #define DIRECTORY_FLAGS (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-/* Leaves a margin above the threshold at which the node evicts pods (policy/evict.h). */
-#define FREE_PERCENT_MIN 12
 
 static DIR *list(int dir_fd, const char *name)
 {
@@ -122,7 +120,7 @@ static int stage(const struct seed *seed, int source_fd, int staging_fd, struct 
 {
     const struct dirtree_pass pass = {.from_fd = source_fd,
                                       .is_final = true,
-                                      .free_percent_min = FREE_PERCENT_MIN,
+                                      .free_level = SPACE_COPIES,
                                       .cancelled = seed->is_canceled};
     struct dirtree_pass_cost cost;
     struct dirtree_mirror *mirror = dirtree_mirror_new(staging_fd, error);

@@ -105,14 +105,14 @@ static int read_piece(void *context, struct bytes *ret_piece, struct error *igno
 }
 
 /* Applies the delta twice, as after a crash. */
-static int receive_delta(size_t size_bytes, uint32_t free_percent_min, bool is_live)
+static int receive_delta(size_t size_bytes, enum space_level free_level, bool is_live)
 {
     struct bytes rest = {delta.data, size_bytes};
     ck_assert_int_eq(mkdir("spool", 0700), 0);
     const struct dirtree_spool_options spooling = {.source = {read_piece, &rest},
                                                    .tree_fd = open_directory("to"),
                                                    .spool_fd = open_directory("spool"),
-                                                   .free_percent_min = free_percent_min,
+                                                   .free_level = free_level,
                                                    .is_live = is_live};
     error = ERROR_INIT;
     int result = dirtree_delta_spool(&spooling, &error);
@@ -320,7 +320,7 @@ START_TEST(a_damaged_delta_is_rejected)
         ck_assert_int_eq(receive_delta(delta.size_bytes, 0, false), -1);
         delta.data[at] ^= 1;
     }
-    ck_assert_int_eq(receive_delta(delta.size_bytes, 101, false), -1);
+    ck_assert_int_eq(receive_delta(delta.size_bytes, 1000000, false), -1);
     ck_assert_int_eq(error.code, ERROR_NO_SPACE);
     ck_assert_uint_eq(digests_of("to").digest, dirtree_index_summary(base).digest);
 }

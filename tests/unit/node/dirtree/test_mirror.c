@@ -193,7 +193,7 @@ START_TEST(an_interrupted_pass_is_repaired)
 {
     const atomic_bool cancelled = true;
     write_at(from_fd, "file", 0, "text");
-    ck_assert_int_eq(try_pass((struct dirtree_pass){.free_percent_min = 101}), ERROR_NO_SPACE);
+    ck_assert_int_eq(try_pass((struct dirtree_pass){.free_level = 1000000}), ERROR_NO_SPACE);
     ck_assert_int_eq(try_pass((struct dirtree_pass){.cancelled = &cancelled}), ERROR_UNAVAILABLE);
     ck_assert_int_eq(try_pass((struct dirtree_pass){.deadline_boot_ms = 1}), ERROR_TIMEOUT);
     finish();

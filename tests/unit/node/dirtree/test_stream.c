@@ -78,7 +78,7 @@ static int read_piece(void *context, struct bytes *ret_piece, struct error *igno
     return 0;
 }
 
-static int receive_tree(size_t size_bytes, uint32_t free_percent_min, uint64_t *ret_digest)
+static int receive_tree(size_t size_bytes, enum space_level free_level, uint64_t *ret_digest)
 {
     struct bytes rest = {stream.data, size_bytes};
     ck_assert(dirtree_remove(AT_FDCWD, "to") == 0 && dirtree_remove(AT_FDCWD, "links") == 0);
@@ -86,7 +86,7 @@ static int receive_tree(size_t size_bytes, uint32_t free_percent_min, uint64_t *
     const struct dirtree_receive_options receiving = {.source = {read_piece, &rest},
                                                       .to_fd = open_directory("to"),
                                                       .links_fd = open_directory("links"),
-                                                      .free_percent_min = free_percent_min};
+                                                      .free_level = free_level};
     int result = dirtree_receive(&receiving, ret_digest, &error);
     (void)close(receiving.to_fd);
     (void)close(receiving.links_fd);
@@ -164,7 +164,7 @@ START_TEST(the_disk_is_not_filled)
 {
     uint64_t digest = 0;
     send_tree();
-    ck_assert_int_eq(receive_tree(stream.size_bytes, 101, &digest), -1);
+    ck_assert_int_eq(receive_tree(stream.size_bytes, 1000000, &digest), -1);
     ck_assert_int_eq(error.code, ERROR_NO_SPACE);
 }
 END_TEST

@@ -22,9 +22,9 @@ static struct storage *storage;
 static struct repository *repository;
 static struct repository_backup_result result;
 
-static void open_storage(uint32_t free_percent_min)
+static void open_storage(enum space_level free_level)
 {
-    const struct storage_options options = {"storage", .free_percent_min = free_percent_min};
+    const struct storage_options options = {"storage", .free_level = free_level};
     repository_close(repository);
     storage_close(storage);
     EXPECT_OK(storage_open(&options, &storage, &failure));
@@ -258,7 +258,7 @@ START_TEST(the_reserve_stops_data_but_not_a_prune)
             EXPECT_OK(forget(repository, previous.id));
     }
     uint64_t digest = digest_of("from");
-    open_storage(100);
+    open_storage(1000000);
     write_noise("from/changes", 0, MIB, 9);
     EXPECT_ERROR(back_up(repository, &result), ERROR_NO_SPACE);
     EXPECT_OK(repository_prune(repository, &freed_bytes, &failure));

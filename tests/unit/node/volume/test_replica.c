@@ -303,7 +303,7 @@ START_TEST(a_reservation_never_fills_the_disk)
     OK(transfer());
     shell("dd if=/dev/urandom of=" VOLUME "/table bs=1M count=6 conv=notrunc status=none");
     ck_assert_int_eq(transfer(), -1);
-    ck_assert_msg(strstr(error.message, "would leave less than") != NULL, "%s", error.message);
+    ck_assert_msg(strstr(error.message, SPACE_TOO_LITTLE) != NULL, "%s", error.message);
 }
 END_TEST
 

@@ -15,6 +15,7 @@
 
 #include "base/time.h"
 #include "dirtree/stream.h"
+#include "os/space.h"
 
 /* Maximum entries in an index. One ext4 directory can hold this many staged files. */
 #define DIRTREE_INDEX_ENTRIES_MAX ((uint64_t)1 << 25)
@@ -81,8 +82,8 @@ struct dirtree_spool_options {
     struct dirtree_source source;
     int tree_fd;  /* The tree that the sender's `base` describes. */
     int spool_fd; /* An empty directory on the same file system. */
-    /* Fail with ERROR_NO_SPACE if less than this percentage of the disk would be free. */
-    uint32_t free_percent_min;
+    /* Fail with ERROR_NO_SPACE if less than this much of the disk would be free. */
+    enum space_level free_level;
     bool is_live; /* As for the sender. New files are then not verified. */
     const atomic_bool *cancelled;
 };

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "os/space.h"
 
 /* Maximum number of inodes in a mirror. Each takes 96 bytes of memory. */
 #define DIRTREE_MIRROR_FILES_MAX ((size_t)1 << 21)
@@ -28,8 +29,8 @@ struct dirtree_pass {
     /* Fails with ERROR_TIMEOUT at this time of CLOCK_BOOTTIME; 0 for no limit. A pass with a
      * deadline never waits for the source to be written to disk, except to create a reflink. */
     uint64_t deadline_boot_ms;
-    /* Fails with ERROR_NO_SPACE if less than this percentage of the disk is free. */
-    uint32_t free_percent_min;
+    /* Fails with ERROR_NO_SPACE if less than this much of the disk is free. */
+    enum space_level free_level;
     const atomic_bool *cancelled; /* Fails the pass with ERROR_UNAVAILABLE. May be NULL. */
 };
 

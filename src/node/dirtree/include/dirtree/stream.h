@@ -16,6 +16,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "os/space.h"
 
 /* Maximum number of hard-linked files in a tree. The sender needs up to 72 bytes for each. */
 #define DIRTREE_LINKED_FILES_MAX ((size_t)1 << 22)
@@ -50,8 +51,8 @@ struct dirtree_receive_options {
     struct dirtree_source source;
     int to_fd;    /* An empty directory. */
     int links_fd; /* A scratch directory on the same file system; the caller removes it. */
-    /* Fail with ERROR_NO_SPACE if less than this percentage of the disk is free. */
-    uint32_t free_percent_min;
+    /* Fail with ERROR_NO_SPACE if less than this much of the disk is free. */
+    enum space_level free_level;
 };
 
 /* Creates the tree in `to_fd` and returns the sender's digest. Does not sync. Touches nothing

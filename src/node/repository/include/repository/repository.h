@@ -13,6 +13,7 @@
 
 #include "base/buf.h"
 #include "base/time.h"
+#include "os/space.h"
 #include "repository/storage.h"
 
 #define REPOSITORY_ID_TEXT_BYTES 65 /* 64 hexadecimal digits and a NUL. */
@@ -116,8 +117,8 @@ struct repository_restore_options {
      * `path`. */
     int to_fd;
     int links_fd; /* An empty scratch directory on the same file system; the caller removes it. */
-    /* Fail with ERROR_NO_SPACE if less than this percentage of the disk is free. */
-    uint32_t free_percent_min;
+    /* Fail with ERROR_NO_SPACE if less than this much of the disk is free. */
+    enum space_level free_level;
 };
 
 /* Restores a directory. Blocks of zeros become holes. Touches nothing outside the two directories.

@@ -21,6 +21,7 @@
 
 #include "base/error.h"
 #include "base/time.h"
+#include "os/space.h"
 
 struct storage_s3_options {
     const char *endpoint; /* "https://host[:port]" or "http://host[:port]". */
@@ -36,8 +37,8 @@ struct storage_s3_options {
 
 struct storage_options {
     const char *directory; /* An existing directory, or NULL to use `s3`. */
-    /* Do not add data to `directory` while less than this percentage of its disk is free. */
-    uint32_t free_percent_min;
+    /* Do not add data to `directory` while less than this much of its disk is free. */
+    enum space_level free_level;
     struct storage_s3_options s3;
     /* Makes the current call fail soon, and all later calls. Must outlive the storage. May be
      * NULL. */

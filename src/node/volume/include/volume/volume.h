@@ -26,15 +26,13 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "dirtree/dirtree.h"
+#include "os/space.h"
 
 #define VOLUME_NAME_BYTES_MAX  256
 #define VOLUME_ABOUT_BYTES_MAX 4096
 /* Format strings; %s is the volume name. */
 #define VOLUME_MISSING   "the data of volume %s is missing from this node; see `shoal status`"
 #define VOLUME_EXCHANGED "the data of volume %s was exchanged already"
-/* A copy or move must leave this percentage of the disk free. Below 10%, a node evicts pods
- * (node/runtime/policy/evict.h). */
-#define VOLUME_FREE_PERCENT_MIN 12
 
 /* Appends the path of the volume's data. Returns false and appends nothing if it does not exist.
  * Fast. */
@@ -81,8 +79,8 @@ int volume_distrust_records(const char *data_dir, struct error *error);
 /* Empty directories on one file system, in which new data is put together. */
 struct volume_staging {
     int data_fd;
-    int links_fd;              /* For temporary hard links. */
-    uint32_t free_percent_min; /* How much of that file system must remain free. */
+    int links_fd;                /* For temporary hard links. */
+    enum space_level free_level; /* How much of that file system must remain free. */
 };
 
 /* Creates the directories for receiving the volume `name`. Call `volume_staging_close` also after a
