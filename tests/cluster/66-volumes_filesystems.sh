@@ -63,6 +63,23 @@ case_a_dedicated_file_system_limits_grows_reboots_and_fails_over() {
     discard_cluster
 }
 
+_capacities() { machine_exec m1 shoal get pvc,pv -o json | jq -r '[.items[] | (.status.capacity // .spec.capacity).storage] | join(" ")'; }
+_request() { machine_exec m1 shoal patch pvc books -p "{\"spec\":{\"resources\":{\"requests\":{\"storage\":\"$1\"}}}}"; }
+
+case_only_a_capacity_that_exists_is_reported() {
+    given_cluster
+    _apply_books 'shoal.dev/filesystem: dedicated'
+    expect_soon_match 60 "the cost" "VolumeReserved .*has reserved 278Mi" machine_exec m1 shoal get events
+    expect_soon_match 20 "the node's report" 'shoal.dev/capacity' machine_exec m1 shoal get pv -o json
+    _request 20Mi
+    expect_soon_match 20 "the new capacity" '^20Mi 20Mi$' _capacities
+    _request 900Ti
+    expect_soon_match 60 "the warning" "books has reserved 301Mi .* but needs" machine_exec m1 shoal status
+    expect_soon_match 20 "the capacity" '^36Mi 36Mi$' _capacities
+    machine_exec m1 shoal delete deployment/books pvc/books
+    then_clean
+}
+
 _has_no_books() { [[ -z $(machine_exec m1 shoal get pods -l app=books -o name) ]]; }
 
 case_a_full_file_system_is_copied_while_it_is_idle() {

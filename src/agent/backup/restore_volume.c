@@ -2,6 +2,7 @@
  * it is complete, and the client then binds it (api/volumes/adopt.c). */
 #include "agent_internal.h"
 #include "base/memory_auto.h"
+#include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
@@ -42,10 +43,11 @@ static int prepare(struct operation *operation, struct error *error)
     json_t *about = pvc_first_manifest(&pvc);
     (void)json_object_set_new(about, "snapshot",
                               json_string(field_text(operation->request, "snapshot")));
+    const struct volume_sizing sizing = pvc_sizing(agent, key);
     (void)json_object_update_new(operation->request,
-                                 json_pack("{s:s, s:o, s:I}", "volume", volume, "about", about,
-                                           "dedicatedBytes",
-                                           (json_int_t)pvc_dedicated_bytes(agent, key)));
+                                 json_pack("{s:s, s:o, s:I, s:I}", "volume", volume, "about", about,
+                                           "dedicatedBytes", (json_int_t)sizing.dedicated_bytes,
+                                           "replacedId", (json_int_t)sizing.replaced_id));
     return 0;
 }
 
@@ -65,13 +67,15 @@ static int create_volume(const struct operation *operation, const struct target 
 {
     const char *data_dir = operation->agent->options->data_dir;
     const char *volume = field_text(operation->request, "volume");
-    const uint64_t dedicated_bytes =
-        (uint64_t)field_number(operation->request, "dedicatedBytes", 0);
+    const struct volume_sizing sizing = {
+        (uint64_t)field_number(operation->request, "dedicatedBytes", 0),
+        (uint64_t)field_number(operation->request, "replacedId", 0),
+        jobs_closing(operation->agent->jobs)};
     struct volume_staging staging;
     size_t size_bytes = 0;
     MEM_AUTO char *about = model_dump_generated(field_at(operation->request, "about"), &size_bytes);
     bool created =
-        volume_receive(data_dir, volume, dedicated_bytes, &staging, error) == 0 &&
+        volume_receive(data_dir, volume, sizing, &staging, error) == 0 &&
         extract(target, field_text(operation->request, "snapshot"), &staging, error) == 0 &&
         volume_accept(data_dir, volume, (struct bytes){(const uint8_t *)about, size_bytes},
                       error) == 0;

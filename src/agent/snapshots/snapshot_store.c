@@ -203,11 +203,11 @@ static const char *find_id(const struct session *session, const char *id, struct
 }
 
 static int extract(const struct session *session, const char *id, uint64_t staging_id,
-                   uint64_t dedicated_bytes, struct error *error)
+                   struct volume_sizing sizing, struct error *error)
 {
     struct volume_staging staging;
-    int result = volume_capture_create(session->store->data_dir, staging_id, dedicated_bytes,
-                                       &staging, error);
+    int result =
+        volume_capture_create(session->store->data_dir, staging_id, sizing, &staging, error);
     const struct repository_restore_options options = {.snapshot_id = id,
                                                        .path = SOURCE,
                                                        .to_fd = staging.data_fd,
@@ -220,7 +220,7 @@ static int extract(const struct session *session, const char *id, uint64_t stagi
 }
 
 int snapshot_store_restore(const struct snapshot_store *store, const char *id, const char *name,
-                           struct bytes about, uint64_t dedicated_bytes, struct error *error)
+                           struct bytes about, struct volume_sizing sizing, struct error *error)
 {
     struct session session = {.store = store};
     struct error ignored = ERROR_INIT; /* The next agent removes what is left. */
@@ -230,8 +230,7 @@ int snapshot_store_restore(const struct snapshot_store *store, const char *id, c
     if (full_id == NULL && error->code == ERROR_NOT_FOUND)
         (void)error_set(error, ERROR_NOT_FOUND,
                         "the source has no snapshot %s; `shoal volume snapshots` lists them", id);
-    bool restored = full_id != NULL &&
-                    extract(&session, full_id, staging_id, dedicated_bytes, error) == 0 &&
+    bool restored = full_id != NULL && extract(&session, full_id, staging_id, sizing, error) == 0 &&
                     volume_capture_accept(store->data_dir, staging_id, name, about, error) == 0;
     (void)volume_capture_remove(store->data_dir, staging_id, &ignored);
     session_close(&session);

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/buf.h"
+#include "volume/volume.h"
 #include "volumes/capture.h"
 
 struct snapshot_store {
@@ -26,6 +27,6 @@ int snapshot_store_update(const struct snapshot_store *store, const struct captu
 /* Creates the volume `name` from the snapshot whose ID starts with `id`. The volume appears only
  * once it is complete and durable. */
 int snapshot_store_restore(const struct snapshot_store *store, const char *id, const char *name,
-                           struct bytes about, uint64_t dedicated_bytes, struct error *error);
+                           struct bytes about, struct volume_sizing sizing, struct error *error);
 
 #endif

@@ -58,7 +58,7 @@ struct capture_hold *capture_acquire(struct agent *agent, const struct capture_r
         .captures = agent->volumes->captures,
         .after_boot_ms = now_boot_ms > request->age_ms_max ? now_boot_ms - request->age_ms_max : 0,
         .keep_ms = request->keep_ms,
-        .dedicated_bytes = request->dedicated_bytes,
+        .sizing = request->sizing,
         .is_exclusive = request->is_exclusive,
         .on_revoked = request->on_revoked,
         .done = done,

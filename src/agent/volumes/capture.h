@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "volume/captures.h"
+#include "volume/volume.h"
 
 struct agent;
 struct runtime_pod;
@@ -44,7 +45,7 @@ struct capture_request {
      * (volume/captures.h). This also works for hostPath and local PersistentVolumes. A volume with
      * a dedicated file system gives a shared tree instead. */
     bool is_exclusive;
-    uint64_t dedicated_bytes; /* For such a new tree; see volume/filesystem.h. */
+    struct volume_sizing sizing; /* For such a new tree; see volume/filesystem.h. */
     /* For a reader that cannot watch `is_revoked`. Called at most once, and may be NULL. */
     void (*on_revoked)(void *user);
 };

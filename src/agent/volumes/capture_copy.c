@@ -32,8 +32,8 @@ uint64_t capture_new_id(void)
 static int create_mirror(struct capture_tree *tree, struct error *error)
 {
     struct volume_staging staging;
-    if (volume_capture_create(tree->agent->options->data_dir, tree->id, tree->dedicated_bytes,
-                              &staging, error) == 0) {
+    if (volume_capture_create(tree->agent->options->data_dir, tree->id, tree->sizing, &staging,
+                              error) == 0) {
         fd_auto_t fd = openat(staging.data_fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         tree->mirror = dirtree_mirror_new(fd, error);
         tree->free_level = staging.free_level;
@@ -65,9 +65,12 @@ static int choose_for_directory(struct capture_tree *tree, struct error *error)
     tree->method = CAPTURE_MIRROR;
     tree->capture.tree.settled_wall_ms = 0;
     int result = create_mirror(tree, error);
-    if (result < 0 || !dirtree_mirror_has_reflinks(tree->mirror) || tree->dedicated_bytes > 0)
+    if (result < 0 || !dirtree_mirror_has_reflinks(tree->mirror) ||
+        tree->sizing.dedicated_bytes > 0)
         dirtree_measure(from_fd, ".", MEASURE_MS_MAX, &size);
-    const bool fits = result == 0 && size.bytes <= available_bytes;
+    /* A file system of its own has its space already. */
+    const bool fits =
+        result == 0 && (tree->free_level == SPACE_LAST || size.bytes <= available_bytes);
     const bool is_large = size.bytes > IDLE_COPY_BYTES_MAX || size.is_incomplete;
     if (tree->is_idle && (!fits || (is_large && !tree->was_revoked))) {
         *error = ERROR_INIT;
@@ -97,7 +100,8 @@ static int choose_for_filesystem(struct capture_tree *tree, struct error *error)
     fd_auto_t from_fd = open(tree->source.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (from_fd < 0 || space_of_fd(from_fd, &space) < 0)
         return error_set_errno(error, errno, "cannot open the volume");
-    const bool is_in_place = tree->is_idle && space.free_bytes < IDLE_SNAPSHOT_FREE_BYTES_MIN;
+    const bool is_in_place =
+        tree->is_idle && space.free_bytes < tree->free_bytes_min + IDLE_SNAPSHOT_FREE_BYTES_MIN;
     tree->capture.tree.filesystem_id = is_in_place ? 0 : tree->source.filesystem_id;
     tree->capture.tree_id = is_in_place ? tree->id : tree->source.filesystem_id;
     tree->free_bytes = 0;
@@ -110,8 +114,9 @@ int capture_copy_begin(struct capture_tree *tree, struct error *error)
     capture_copy_drop(tree);
     if (tree->source.filesystem_id == 0)
         return tree->mirror == NULL ? choose_for_directory(tree, error) : 0;
-    (void)volume_fs_settle(tree->agent->options->data_dir, tree->source.filesystem_id,
-                           &tree->round->cancelled);
+    tree->free_bytes_min =
+        volume_fs_prepare_snapshot(tree->agent->options->data_dir, tree->source.filesystem_id,
+                                   tree->limit_bytes, &tree->round->cancelled);
     return choose_for_filesystem(tree, error);
 }
 
@@ -125,7 +130,7 @@ static int take_snapshot(struct capture_tree *tree, struct error *error)
     /* A write that is in progress has set the file's ctime already. */
     tree->capture.tree.settled_wall_ms = agent_now().wall_ms - DIRTREE_MIRROR_SETTLE_MS;
     tree->fd = volume_fs_snapshot(tree->agent->options->data_dir, tree->source.filesystem_id,
-                                  tree->snapshot_id, error);
+                                  tree->snapshot_id, tree->free_bytes_min, error);
     if (tree->fd >= 0 && space_of_fd(tree->fd, &space) == 0)
         tree->free_bytes = space.free_bytes;
     return tree->fd < 0 ? -1 : 0;

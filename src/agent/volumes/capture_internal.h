@@ -12,6 +12,7 @@
 #include "dirtree/mirror.h"
 #include "model/kind.h"
 #include "os/space.h"
+#include "volume/volume.h"
 
 /* The data of a PVC. */
 struct capture_source {
@@ -36,11 +37,13 @@ struct capture_tree {
     struct capture capture; /* `generation` is 0 unless the tree is exact. */
     enum capture_method method;
     struct dirtree_mirror *mirror; /* NULL until a round creates it. */
-    uint64_t dedicated_bytes;      /* For the mirror. */
+    struct volume_sizing sizing;   /* For the mirror. */
     enum space_level free_level;   /* Of the mirror's file system. */
     int fd;                        /* The capture, if it is not a mirror; otherwise -1. */
     uint64_t cpu_ms;               /* What the last pass cost. */
     uint64_t snapshot_id;          /* 0 if there is none. */
+    uint64_t limit_bytes;          /* The size that the file system enforces, or 0. */
+    uint64_t free_bytes_min;       /* What a snapshot needs. */
     uint64_t free_bytes;           /* In the file system, when the snapshot was taken. */
     bool is_idle;                  /* No pod wrote to the volume when the last round began. */
     bool was_revoked;              /* A pod has started while the volume was read in place. */
@@ -81,7 +84,8 @@ struct capture_hold {
     struct capture_source source; /* `path` is NULL until the request is first examined. */
     boot_ms_t after_boot_ms;      /* The capture must be newer than this. */
     boot_ms_t start_boot_ms;      /* No round starts for the hold before this. */
-    uint64_t keep_ms, dedicated_bytes;
+    uint64_t keep_ms;
+    struct volume_sizing sizing;
     void (*on_revoked)(void *user);
     bool is_exclusive;
     capture_done_fn *done;

@@ -107,10 +107,11 @@ static struct capture_tree *find_idle(const struct captures *captures,
 
 static void add_tree(struct capture_round *round, struct capture_tree *tree)
 {
-    struct pvc_storage storage;
+    struct pvc_storage storage = {.size_bytes = 0};
     if (pvc_storage_read(round->agent, tree->source.claim_key, &storage) &&
         storage.freeze_ms_max > round->freeze_ms_max)
         round->freeze_ms_max = storage.freeze_ms_max;
+    tree->limit_bytes = storage.plan.is_limit ? storage.size_bytes : 0;
     tree->was_revoked = atomic_exchange(&tree->capture.is_revoked, false);
     tree->round = round;
     tree->capture.generation = 0;
@@ -129,7 +130,7 @@ static void add_request(struct captures *captures, struct capture_round *round,
     if (tree == NULL)
         return;
     tree->source.binding_hlc = hold->source.binding_hlc;
-    tree->dedicated_bytes = hold->is_exclusive ? hold->dedicated_bytes : 0;
+    tree->sizing = hold->is_exclusive ? hold->sizing : (struct volume_sizing){0};
     capture_tree_keep(tree, hold->keep_ms);
     add_tree(round, tree);
 }

@@ -5,12 +5,18 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/memory_auto.h"
 #include "capture.h"
 #include "conversions.h"
 #include "jobs.h"
+#include "model/encoding/json_parser.h"
+#include "model/units/display.h"
+#include "model/validation/canonical.h"
 #include "pvc.h"
 #include "pvc_storage.h"
 #include "state/problems.h"
+#include "state/submit.h"
+#include "volume/disk.h"
 #include "volume/filesystem.h"
 #include "volume/manifest.h"
 #include "volumes_internal.h"
@@ -21,19 +27,18 @@
  * volume is created some time after its PVC is bound. */
 #define REVIEW_MS  30000
 #define CHANGED_MS 3000
-/* A file system is compacted if less than this fraction is free. With less than the next, it keeps
- * no snapshots for later, and with less than the last, their readers give way to the pods. */
-#define COMPACT_FRACTION 5
-#define TIGHT_FRACTION   8
-#define FULL_FRACTION    32
+/* With less than this fraction of a file system free, readers of snapshots give way to the pods. */
+#define FULL_FRACTION 32
 /* The pause after a compaction, and after one that found nothing to do. */
-#define COMPACT_PAUSE_MS 5000
-#define COMPACT_IDLE_MS  60000
+#define COMPACT_PAUSE_MS   5000
+#define COMPACT_IDLE_MS    60000
+#define SIZE_MESSAGE_BYTES 256
 
 struct filesystems {
     uv_timer_t timer;
     boot_ms_t review_boot_ms, changed_boot_ms;
     bool has_error;
+    bool is_publishing; /* A capacity is being written. After a failure, until the next review. */
     char warned[MODEL_KEY_TEXT_BYTES_MAX]; /* The PVC of the last VolumeInDirectory Event. */
     /* One file system is compacted at a time, in the order of their IDs. */
     bool is_compacting;
@@ -46,7 +51,8 @@ struct filesystems_pass {
     struct agent *agent;
     bool reviews_directories;
     bool mounts; /* After an error, only reviews try to, so as not to flood the kernel's log. */
-    /* The volume that is being visited: */
+    struct space disk; /* Measured for a review. */
+                       /* The volume that is being visited: */
     const char *name;
     struct volume_manifest manifest;
     struct volume_fs_request request;
@@ -54,6 +60,7 @@ struct filesystems_pass {
     struct volume_fs_usage usage;
     /* The results: */
     uint64_t compact_id;
+    char shortage[SIZE_MESSAGE_BYTES]; /* About a volume that lacks its full size. */
     struct error error;
     size_t directories_count; /* Volumes that should have a file system. */
     char directory_pvc[VOLUME_PVC_BYTES_MAX];
@@ -70,14 +77,70 @@ static bool read_storage(const struct filesystems_pass *pass, struct pvc_storage
            pvc_storage_read(agent, pass->manifest.pvc, ret_storage);
 }
 
+/* ---- Capacities */
+
+static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)message;
+    (void)object;
+    ((struct filesystems *)user)->is_publishing = code != ERROR_NONE;
+}
+
+/* Records in the PersistentVolume how much of the request exists, or with 0 removes that record.
+ * Returns true if it has begun a write. */
+static bool publish_capacity(const struct filesystems_pass *pass, uint64_t capacity_bytes)
+{
+    struct filesystems *state = pass->agent->volumes->filesystems;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object pv;
+    size_t size_bytes = 0;
+    if (state->is_publishing || pass->agent->closing ||
+        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", pass->name) ||
+        !core_object(pass->agent->core, model_key_format(&key, text), &pv))
+        return false;
+    json_auto_t *json = model_stored_parse(pv.body.data, pv.body.size_bytes);
+    if (!model_volume_set_capacity(json, capacity_bytes))
+        return false;
+    MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
+    const struct core_request request = {.verb = CORE_REPLACE,
+                                         .key = text,
+                                         .body = {(const uint8_t *)body, size_bytes},
+                                         .precondition_hlc = pv.version.hlc};
+    state->is_publishing = true;
+    host_submit(pass->agent, &request, on_published, state);
+    return true;
+}
+
+static void report_size(void *agent, void *context)
+{
+    struct filesystems_pass *pass = context;
+    char size[MODEL_AMOUNT_TEXT_BYTES_MAX], full[MODEL_AMOUNT_TEXT_BYTES_MAX],
+        message[SIZE_MESSAGE_BYTES];
+    const uint64_t full_bytes = volume_fs_full_bytes(pass->request.size_bytes);
+    const bool is_short = pass->usage.size_bytes < full_bytes;
+    (void)snprintf(message, sizeof(message),
+                   "PVC %.100s has reserved %.16s of the node's disk, %s needs %.16s to rewrite "
+                   "its files after a snapshot",
+                   strchr(pass->manifest.pvc, '/') + 1,
+                   model_amount_bytes(pass->usage.size_bytes, size), is_short ? "but" : "and",
+                   model_amount_bytes(full_bytes, full));
+    if (is_short)
+        memcpy(pass->shortage, message, sizeof(message));
+    if (publish_capacity(pass,
+                         volume_fs_capacity(pass->request.size_bytes, pass->usage.size_bytes)))
+        pvc_event(agent, pass->manifest.pvc, is_short,
+                  is_short ? "VolumeNotReserved" : "VolumeReserved", message);
+}
+
 /* ---- File systems */
 
 static void read_request(void *agent, void *context)
 {
     struct filesystems_pass *pass = context;
     struct pvc_storage storage;
-    (void)agent;
-    if (read_storage(pass, &storage))
+    /* The temporary PVC of a restore does not have the settings for its data. */
+    if (read_storage(pass, &storage) && pvc_sizing(agent, pass->manifest.pvc).replaced_id == 0)
         pass->request = (struct volume_fs_request){
             storage.plan.is_limit ? VOLUME_FS_LIMITED : VOLUME_FS_UNLIMITED, storage.size_bytes};
 }
@@ -87,9 +150,8 @@ static void relieve(void *owner, void *context)
     struct agent *agent = owner;
     struct filesystems_pass *pass = context;
     const uint64_t last_id = agent->volumes->filesystems->compacted_id;
-    if (pass->usage.free_bytes < pass->usage.size_bytes / TIGHT_FRACTION)
-        captures_give_way(agent, pass->id, pass->usage.free_bytes,
-                          pass->usage.free_bytes < pass->usage.size_bytes / FULL_FRACTION);
+    captures_give_way(agent, pass->id, pass->usage.free_bytes,
+                      pass->usage.free_bytes < pass->usage.size_bytes / FULL_FRACTION);
     /* A snapshot would keep the old blocks. The subtraction wraps around. */
     if (!captures_are_held(agent, pass->id) &&
         (pass->compact_id == 0 || pass->id - last_id - 1 < pass->compact_id - last_id - 1))
@@ -124,8 +186,11 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
         (void)error_set(&pass->error, error.code, "the file system of %s %.100s: %.800s",
                         fs->role == VOLUME_FS_VOLUME ? "volume" : "the replica of volume", fs->name,
                         error.message);
-    if (result == 0 && is_kept &&
-        pass->usage.free_bytes < pass->usage.size_bytes / COMPACT_FRACTION)
+    const uint64_t limit_bytes =
+        pass->request.growth == VOLUME_FS_LIMITED ? pass->request.size_bytes : 0;
+    if (result == 0 && pass->request.size_bytes > 0)
+        jobs_call(agent->jobs, report_size, pass);
+    if (result == 0 && is_kept && volume_fs_is_crowded(limit_bytes, pass->usage))
         jobs_call(agent->jobs, relieve, pass);
 }
 
@@ -162,8 +227,11 @@ static void judge_directory(void *owner, void *context)
     struct agent *agent = owner;
     struct filesystems_pass *pass = context;
     struct pvc_storage storage;
-    if (!read_storage(pass, &storage) || !storage.plan.is_advised ||
-        conversions_include(agent, pass->manifest.pvc))
+    if (!read_storage(pass, &storage))
+        return;
+    const uint64_t disk_bytes = pass->disk.total_bytes >> 20 << 20;
+    (void)publish_capacity(pass, storage.size_bytes > disk_bytes ? disk_bytes : 0);
+    if (!storage.plan.is_advised || conversions_include(agent, pass->manifest.pvc))
         return;
     if (storage.plan.conversion == MODEL_CONVERSION_NOW) {
         if (captures_are_open(agent))
@@ -219,8 +287,10 @@ static void run_pass(void *context)
     struct filesystems_pass *pass = context;
     const char *data_dir = pass->agent->options->data_dir;
     volume_fs_each(data_dir, maintain_filesystem, pass);
-    if (pass->reviews_directories)
+    if (pass->reviews_directories) {
+        (void)volume_disk_space(data_dir, &pass->disk);
         (void)volume_each(data_dir, review_directory, pass, &ERROR_INIT);
+    }
     if (pass->directories_count > 0)
         (void)volume_fs_check_host(data_dir, &pass->host_error);
 }
@@ -236,6 +306,7 @@ static void on_pass_ended(void *context)
         }
         if (pass->reviews_directories)
             report_directories(agent, pass);
+        agent_problem(agent, "VolumeNotReserved", PROBLEM_WARNING, pass->shortage);
         start_compaction(agent, pass->compact_id);
         (void)uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
     }
@@ -264,6 +335,7 @@ static void on_pass_due(uv_timer_t *timer)
     struct filesystems_pass *pass = MEM_NEW(struct filesystems_pass);
     pass->agent = agent;
     pass->reviews_directories = reviews;
+    state->is_publishing = state->is_publishing && !reviews;
     pass->mounts = reviews || !state->has_error;
     if (reviews)
         state->review_boot_ms = now_boot_ms + REVIEW_MS;

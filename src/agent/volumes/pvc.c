@@ -83,7 +83,8 @@ bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound)
            (is_older && (origin->volumes_unrecorded || was_forgotten));
 }
 
-void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, const char *message)
+void pvc_event(struct agent *agent, const char *claim_key, bool is_warning, const char *reason,
+               const char *message)
 {
     char uid[MODEL_UID_TEXT_BYTES];
     struct core_object claim;
@@ -97,9 +98,14 @@ void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, co
                                                 .name = key.name,
                                                 .uid = model_uid_format(claim.uid, uid),
                                                 .container = "",
-                                                .warning = true,
+                                                .warning = is_warning,
                                                 .reason = reason,
                                                 .message = message});
+}
+
+void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, const char *message)
+{
+    pvc_event(agent, claim_key, true, reason, message);
 }
 
 json_t *pvc_static_volume_data(const struct agent *agent, const char *name, struct error *error)
@@ -261,8 +267,8 @@ static int start_creation(struct agent *agent, const char *claim_key,
         struct creation *creation = MEM_NEW(struct creation);
         json_auto_t *metadata = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
                                           model_uid_format(binding->claim_uid, uid));
-        *creation = (struct creation){.agent = agent,
-                                      .dedicated_bytes = pvc_dedicated_bytes(agent, claim_key)};
+        *creation = (struct creation){
+            .agent = agent, .dedicated_bytes = pvc_sizing(agent, claim_key).dedicated_bytes};
         (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
         (void)snprintf(creation->claim_key, sizeof(creation->claim_key), "%s", claim_key);
         creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);

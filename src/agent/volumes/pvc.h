@@ -31,7 +31,9 @@ bool pvc_binding_names_this_node(const struct agent *agent, const struct model_b
  * a volume must not be created empty. */
 bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound);
 
-/* Records a warning Event about the PVC, if it exists. */
+/* Record an Event about the PVC, if it exists. */
+void pvc_event(struct agent *agent, const char *claim_key, bool is_warning, const char *reason,
+               const char *message);
 void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, const char *message);
 
 /* Fails with ERROR_DENIED if the volume belongs to another PVC with the same UID. */

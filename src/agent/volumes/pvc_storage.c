@@ -4,12 +4,14 @@
 
 #include "agent_internal.h"
 #include "base/json_text.h"
+#include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "shoal/backups.h"
 #include "shoal/volume_replicas.h"
+#include "volume/filesystem.h"
 
 bool pvc_storage_read(const struct agent *agent, const char *claim_key,
                       struct pvc_storage *ret_storage)
@@ -64,11 +66,31 @@ static const char *find_target(const struct agent *agent, const char *claim_key)
     return search.key;
 }
 
-uint64_t pvc_dedicated_bytes(const struct agent *agent, const char *claim_key)
+/* Returns the ID of the PVC's file system on this node, or 0. */
+static uint64_t find_filesystem(const struct agent *agent, const char *claim_key)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    struct model_binding binding;
+    buf_auto_t path = BUF_INIT;
+    return core_object(agent->core, claim_key, &object) &&
+                   model_binding_key(claim_key, object.uid, key) &&
+                   core_object(agent->core, key, &object) &&
+                   model_binding_read(object.body, &binding) &&
+                   binding.node == agent->identity.id &&
+                   volume_find(agent->options->data_dir, binding.volume, &path)
+               ? volume_fs_of(AT_FDCWD, buf_text(&path))
+               : 0;
+}
+
+struct volume_sizing pvc_sizing(const struct agent *agent, const char *claim_key)
 {
     struct pvc_storage storage;
-    return pvc_storage_read(agent, find_target(agent, claim_key), &storage) &&
-                   storage.plan.is_dedicated
-               ? storage.size_bytes
-               : 0;
+    const char *target = find_target(agent, claim_key);
+    const bool is_dedicated =
+        pvc_storage_read(agent, target, &storage) && storage.plan.is_dedicated;
+    return (struct volume_sizing){.dedicated_bytes = is_dedicated ? storage.size_bytes : 0,
+                                  .replaced_id =
+                                      target != claim_key ? find_filesystem(agent, target) : 0,
+                                  .cancelled = jobs_closing(agent->jobs)};
 }

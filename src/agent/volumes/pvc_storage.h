@@ -3,6 +3,7 @@
 #define SHOAL_AGENT_VOLUMES_PVC_STORAGE_H
 
 #include "model/object/volume_policy.h"
+#include "volume/volume.h"
 
 struct agent;
 
@@ -15,8 +16,8 @@ struct pvc_storage {
 /* Returns false if the PVC does not exist. */
 bool pvc_storage_read(const struct agent *agent, const char *claim_key,
                       struct pvc_storage *ret_storage);
-/* Returns the `dedicated_bytes` (volume/filesystem.h) for new data of the PVC. The temporary PVC of
+/* Returns the sizing for new data of the PVC. The temporary PVC of
  * a restore gets the value of the PVC that is restored. */
-uint64_t pvc_dedicated_bytes(const struct agent *agent, const char *claim_key);
+struct volume_sizing pvc_sizing(const struct agent *agent, const char *claim_key);
 
 #endif

@@ -35,7 +35,7 @@ struct clone {
     char source[MODEL_NAME_CHARS_MAX + 1];
     uint8_t claim_uid[16];
     char volume[MODEL_NAME_CHARS_MAX + 1];
-    uint64_t dedicated_bytes; /* See volume/filesystem.h. */
+    struct volume_sizing sizing; /* See volume/filesystem.h. */
     struct capture_hold *hold;
     const struct capture *capture;
     char snapshot[MODEL_SNAPSHOT_ID_CHARS + 1]; /* The source's snapshot to restore, or "". */
@@ -111,7 +111,7 @@ static void accept_capture(void *context)
     const struct bytes about = {(const uint8_t *)clone->metadata, clone->metadata_bytes};
     const bool is_shared = !capture->is_exclusive;
     const uint64_t id = is_shared ? capture_new_id() : capture->tree_id;
-    if (!is_shared || (volume_capture_copy(data_dir, id, clone->dedicated_bytes, capture->tree.fd,
+    if (!is_shared || (volume_capture_copy(data_dir, id, clone->sizing, capture->tree.fd,
                                            &capture->is_revoked, &clone->error) == 0 &&
                        capture_check(capture, &clone->error) == 0))
         (void)volume_capture_accept(data_dir, id, clone->volume, about, &clone->error);
@@ -150,8 +150,8 @@ static int restore_snapshot(void *context, const struct snapshot_store *store, s
     const struct clone *clone = context;
     return snapshot_store_restore(
         store, clone->snapshot, clone->volume,
-        (struct bytes){(const uint8_t *)clone->metadata, clone->metadata_bytes},
-        clone->dedicated_bytes, error);
+        (struct bytes){(const uint8_t *)clone->metadata, clone->metadata_bytes}, clone->sizing,
+        error);
 }
 
 static void on_restored(void *context, const struct error *error)
@@ -164,9 +164,8 @@ static void on_restored(void *context, const struct error *error)
 static void begin_copy(struct clone *clone, const struct bound_pvc *source, const char *snapshot)
 {
     if (snapshot[0] == '\0') {
-        const struct capture_request request = {.claim_key = source->claim.key,
-                                                .is_exclusive = true,
-                                                .dedicated_bytes = clone->dedicated_bytes};
+        const struct capture_request request = {
+            .claim_key = source->claim.key, .is_exclusive = true, .sizing = clone->sizing};
         clone->hold = capture_acquire(clone->agent, &request, on_captured, clone);
         return;
     }
@@ -210,8 +209,7 @@ static struct clone *clone_new(struct agent *agent, const struct core_object *cl
                                const char *source)
 {
     struct clone *clone = MEM_NEW(struct clone);
-    *clone =
-        (struct clone){.agent = agent, .dedicated_bytes = pvc_dedicated_bytes(agent, claim->key)};
+    *clone = (struct clone){.agent = agent, .sizing = pvc_sizing(agent, claim->key)};
     (void)model_key_parse(claim->key, &clone->key);
     (void)snprintf(clone->claim, sizeof(clone->claim), "%s", claim->key);
     (void)snprintf(clone->source, sizeof(clone->source), "%s", source);

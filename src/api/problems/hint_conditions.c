@@ -118,6 +118,8 @@ static const struct {
     {"VolumeFileSystem", fix_faulty_disk},
     {"VolumeInDirectory", "Follow the message, or accept the limits of a directory by annotating "
                           "the PVC with shoal.dev/filesystem=host."},
+    {"VolumeNotReserved", "Free disk space on {name}, or move the volume. Until then, writes "
+                          "within its request can fail."},
     {"VolumeAlmostFull", fix_volume_size},
     {"VolumeOverSize", fix_volume_size},
     {"VolumeDiskFull",

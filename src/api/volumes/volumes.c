@@ -232,11 +232,14 @@ bool pvc_admit(struct api_request *request, const struct model_object *object)
     return false;
 }
 
-/* A provisioned volume has the requested size at once, and its object follows. */
+/* A provisioned volume has the requested size at once, unless its node reports less. */
 static json_t *capacity_of(const json_t *pvc, const json_t *volume)
 {
     json_t *requested = field_at(pvc, "spec.resources.requests.storage");
     json_t *capacity = field_at(volume, "spec.capacity.storage");
+    json_t *provided = model_volume_capacity(volume);
+    if (storage_bytes(provided) > 0 && storage_bytes(provided) < storage_bytes(requested))
+        return provided;
     return is_user_defined(volume) || storage_bytes(capacity) > storage_bytes(requested)
                ? capacity
                : requested;

@@ -398,6 +398,8 @@ const struct model_own_name model_own_names[] = {
     {"compose.shoal.dev/image-volume", NULL, "The service and path of a PVC for an image's VOLUME.",
      TEXT},
     {"restore.shoal.dev/backup", NULL, "The backup from which a PVC got its data.", TEXT},
+    {MODEL_ANNOTATION_CAPACITY, NULL,
+     "On a PersistentVolume: how much of the request its node provides.", TEXT},
     {MODEL_ANNOTATION_ADOPTING, NULL, "Marks a PVC that waits to adopt a volume.", FLAG},
     {MODEL_ANNOTATION_ATTACHED_NODE, NULL, "The node of a VolumeAttachment.", TEXT},
     {MODEL_ANNOTATION_RELEASED, NULL, "The deleted PVC of a PersistentVolume.", TEXT},

@@ -1,8 +1,6 @@
 #include "contents.h"
 
 #include <endian.h>
-#include <linux/fs.h>
-#include <sys/ioctl.h>
 
 #include "base/hash.h"
 #include "extents.h"
@@ -195,12 +193,10 @@ static int read_changes(const struct reading *reading, int fd, const struct stat
     return result < 0 ? -1 : finish_piece(&file, hash);
 }
 
-/* A file with `chattr +C` is overwritten in place. */
-static bool compares_extents(const struct reading *reading, int fd, const struct stat *status)
+/* Even with nodatacow, Btrfs never overwrites an extent that is older than the last snapshot. */
+static bool compares_extents(const struct reading *reading, const struct stat *status)
 {
-    int flags = 0;
-    return reading->btrfs_id != 0 && (uint64_t)status->st_size >= PIECES_MIN * PIECE_BYTES &&
-           ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) == 0;
+    return reading->btrfs_id != 0 && (uint64_t)status->st_size >= PIECES_MIN * PIECE_BYTES;
 }
 
 /* ---- One file */
@@ -213,8 +209,8 @@ static int read_file(const struct reading *reading, int fd, const struct stat *s
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     if (reading->is_live && reading_stamp(reading, status) != 0 && settle_contents(fd) < 0)
         return -1;
-    return compares_extents(reading, fd, status) ? read_changes(reading, fd, status, hash)
-                                                 : read_extents(reading, fd, status->st_size, hash);
+    return compares_extents(reading, status) ? read_changes(reading, fd, status, hash)
+                                             : read_extents(reading, fd, status->st_size, hash);
 }
 
 static int copy_blocks(const struct reading *reading, uint32_t node, uint64_t *hash)

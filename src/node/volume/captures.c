@@ -28,21 +28,21 @@ int volume_capture_open(int volumes_fd, uint64_t id, struct error *error)
     return fd >= 0 ? fd : error_set_errno(error, errno, "cannot create a directory for the copy");
 }
 
-int volume_capture_create(const char *data_dir, uint64_t id, uint64_t dedicated_bytes,
+int volume_capture_create(const char *data_dir, uint64_t id, struct volume_sizing sizing,
                           struct volume_staging *ret_staging, struct error *error)
 {
     *ret_staging = (struct volume_staging){.data_fd = -1, .links_fd = -1};
     fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, true, error);
     fd_auto_t fd = volumes_fd < 0 ? -1 : volume_capture_open(volumes_fd, id, error);
-    return fd < 0 ? -1 : volume_stage(volumes_fd, fd, dedicated_bytes, ret_staging, error);
+    return fd < 0 ? -1 : volume_stage(data_dir, volumes_fd, fd, sizing, ret_staging, error);
 }
 
-int volume_capture_copy(const char *data_dir, uint64_t id, uint64_t dedicated_bytes, int from_fd,
+int volume_capture_copy(const char *data_dir, uint64_t id, struct volume_sizing sizing, int from_fd,
                         const atomic_bool *cancelled, struct error *error)
 {
     struct volume_staging staging;
     struct dirtree_pass_cost cost;
-    fd_auto_t fd = volume_capture_create(data_dir, id, dedicated_bytes, &staging, error) < 0
+    fd_auto_t fd = volume_capture_create(data_dir, id, sizing, &staging, error) < 0
                        ? -1
                        : volume_open_directory(staging.data_fd, "..", false);
     const struct dirtree_pass pass = {.from_fd = from_fd,

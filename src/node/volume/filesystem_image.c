@@ -25,8 +25,9 @@
 /* Another process can take a free loop device before this one does. */
 #define ATTACH_ATTEMPTS_MAX 64
 /* A discard would give reserved blocks back to the host. Checksums fail for programs that change a
- * buffer during a direct write, which is harmless on other file systems. */
-#define MOUNT_OPTIONS "nodiscard,nodatasum"
+ * buffer during a direct write, which is harmless on other file systems. With nodatacow, a block is
+ * copied only at its first write after a snapshot, which bounds the space that overwrites take. */
+#define MOUNT_OPTIONS "nodiscard,nodatasum,nodatacow"
 /* With separate block groups, data can take all of them, and metadata then has no room even though
  * much is free. */
 #define MKFS_OPTIONS "--quiet --nodiscard --mixed --data single --metadata single"
@@ -263,14 +264,29 @@ int volume_fs_measure(int fs_fd, struct volume_fs_usage *ret_usage, struct error
     return 0;
 }
 
-static int extend(int root_fd, const char *device)
+/* Makes the loop device as large as its image. */
+static int resize_loop(const struct btrfs_ioctl_dev_info_args *device)
 {
     char path[PATH_BYTES];
-    const char *number = device + strcspn(device, "0123456789");
-    fd_auto_t device_fd = open_loop((int)strtol(number, NULL, 10), path);
-    return device_fd < 0 || ioctl(device_fd, LOOP_SET_CAPACITY) < 0
-               ? -1
-               : ioctl(root_fd, BTRFS_IOC_RESIZE, &(struct btrfs_ioctl_vol_args){.name = "max"});
+    const char *name = (const char *)device->path;
+    fd_auto_t fd = open_loop((int)strtol(name + strcspn(name, "0123456789"), NULL, 10), path);
+    return fd < 0 ? -1 : ioctl(fd, LOOP_SET_CAPACITY);
+}
+
+/* The image is cut only once the smaller size is on disk. */
+int volume_fs_shrink(int fs_fd, uint64_t size_bytes)
+{
+    struct btrfs_ioctl_dev_info_args device;
+    struct btrfs_ioctl_vol_args size = {.fd = 0};
+    (void)snprintf(size.name, sizeof(size.name), "%" PRIu64, size_bytes);
+    fd_auto_t root_fd = volume_open_directory(fs_fd, FS_MOUNT, false);
+    fd_auto_t image_fd = openat(fs_fd, FS_IMAGE, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    if (image_fd < 0 || ioctl(root_fd, BTRFS_IOC_RESIZE, &size) < 0 ||
+        ioctl(root_fd, BTRFS_IOC_SYNC) < 0 || read_device(root_fd, &device) < 0 ||
+        device.total_bytes != size_bytes || ftruncate(image_fd, (off_t)size_bytes) < 0 ||
+        fsync(image_fd) < 0)
+        return -1;
+    return resize_loop(&device);
 }
 
 /* fstrim(8) punches holes into the image, whatever the mount options are. */
@@ -282,24 +298,27 @@ int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error)
     fd_auto_t root_fd = volume_open_directory(fs_fd, FS_MOUNT, false);
     if (read_device(root_fd, &device) < 0 || fstatat(fs_fd, FS_IMAGE, &image, 0) < 0)
         return error_set_errno(error, errno, "cannot measure it");
+    if (size_bytes < (uint64_t)image.st_size) /* As after a resize that was interrupted. */
+        size_bytes = (uint64_t)image.st_size;
     if (size_bytes <= device.total_bytes && image.st_blocks * 512 >= image.st_size)
         return 0;
     /* Checks first, because an allocation that fails keeps all that it could take. */
-    uint64_t image_bytes =
-        size_bytes > (uint64_t)image.st_size ? size_bytes : (uint64_t)image.st_size;
     uint64_t allocated_bytes = (uint64_t)image.st_blocks * 512;
-    if (image_bytes > allocated_bytes &&
+    if (size_bytes > allocated_bytes &&
         (space_of_fd(fs_fd, &host) < 0 ||
-         !space_keeps_bytes(&host, SPACE_CRITICAL, image_bytes - allocated_bytes)))
+         !space_keeps_bytes(&host, SPACE_CRITICAL, size_bytes - allocated_bytes)))
         return error_set(
             error, ERROR_NO_SPACE,
             "%" PRIu64
             " MiB of it cannot be reserved, so a full disk would cause I/O errors; free some space",
-            (image_bytes - allocated_bytes) >> 20);
+            (size_bytes - allocated_bytes) >> 20);
     fd_auto_t image_fd = openat(fs_fd, FS_IMAGE, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
-    if (allocate_image(image_fd, image_bytes, error) < 0)
+    if (allocate_image(image_fd, size_bytes, error) < 0)
         return -1;
-    return size_bytes <= device.total_bytes || extend(root_fd, (const char *)device.path) == 0
+    return size_bytes <= device.total_bytes ||
+                   (resize_loop(&device) == 0 &&
+                    ioctl(root_fd, BTRFS_IOC_RESIZE,
+                          &(struct btrfs_ioctl_vol_args){.name = "max"}) == 0)
                ? 0
                : error_set_errno(error, errno, "cannot extend it");
 }

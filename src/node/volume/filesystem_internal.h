@@ -14,7 +14,8 @@
 #define FS_MOUNT     "mnt"
 #define FS_SNAPSHOTS "captures"
 #define FS_ID_BYTES  17
-/* The smallest file system that can take a snapshot. */
+#define MIB          ((uint64_t)1 << 20)
+/* The space for metadata. Btrfs cannot be resized to less. */
 #define FS_OVERHEAD_BYTES ((uint64_t)256 << 20)
 
 /* ---- filesystem.c: links */
@@ -32,7 +33,17 @@ size_t volume_fs_count_links(int volumes_fd, uint64_t id);
  * does so for each directory in `parent`. The caller then removes the link. */
 int volume_fs_release(int volumes_fd, const char *parent, const char *name);
 
+/* ---- filesystem_headroom.c */
+
+/* Creates DATA in `dir_fd` for data that will replace the file system `sizing.replaced_id`. If the
+ * host lacks the space, that file system shrinks. Returns false if it has created nothing. */
+bool volume_fs_create_replacement(const char *data_dir, int volumes_fd, int dir_fd,
+                                  struct volume_sizing sizing);
+
 /* ---- filesystem_size.c */
+
+/* Returns the size that holds files of `request_bytes` without a snapshot. */
+uint64_t volume_fs_base_bytes(uint64_t request_bytes);
 
 /* Returns the size for a new file system that will receive `data_bytes`, or 0 if there is no room.
  */
@@ -61,6 +72,9 @@ int volume_fs_measure(int fs_fd, struct volume_fs_usage *ret_usage, struct error
 /* Allocates every block of the image again, and extends the file system to `size_bytes`. Fails with
  * ERROR_NO_SPACE if that would leave too little of the host's disk free. */
 int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error);
+
+/* Gives the space beyond `size_bytes` back to the host. Returns -1 on failure. */
+int volume_fs_shrink(int fs_fd, uint64_t size_bytes);
 
 /* ---- filesystem_snapshots.c */
 

@@ -4,21 +4,36 @@
 #include "filesystem_internal.h"
 #include "os/file.h"
 
-#define MIB ((uint64_t)1 << 20)
 /* A file system that grows with its data keeps this much free, or an eighth of its size. */
 #define SPARE_BYTES_MIN (1024 * MIB)
 #define STEP_BYTES_MIN  (64 * MIB)
+/* A request can have any value, but no disk is this large. */
+#define REQUEST_BYTES_MAX ((uint64_t)1 << 60)
 
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
 
-/* A request can have any value, but no disk has 2^60 bytes. */
-static uint64_t full_size_bytes(uint64_t request_bytes)
+uint64_t volume_fs_base_bytes(uint64_t request_bytes)
 {
-    request_bytes = smaller(request_bytes, (uint64_t)1 << 60);
+    request_bytes = smaller(request_bytes, REQUEST_BYTES_MAX);
     return (request_bytes + request_bytes / 4 + FS_OVERHEAD_BYTES) / MIB * MIB;
+}
+
+uint64_t volume_fs_full_bytes(uint64_t request_bytes)
+{
+    return volume_fs_base_bytes(request_bytes) +
+           smaller(request_bytes, REQUEST_BYTES_MAX) / MIB * MIB;
+}
+
+uint64_t volume_fs_capacity(uint64_t request_bytes, uint64_t size_bytes)
+{
+    if (size_bytes >= volume_fs_base_bytes(request_bytes))
+        return request_bytes;
+    const uint64_t capacity_mib =
+        (size_bytes - smaller(FS_OVERHEAD_BYTES, size_bytes)) / MIB * 4 / 5;
+    return smaller(request_bytes, capacity_mib > 0 ? capacity_mib * MIB : MIB);
 }
 
 static uint64_t spare_bytes(enum volume_fs_growth growth, uint64_t size_bytes)
@@ -32,13 +47,16 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
                         const struct space *host)
 {
     const bool is_limited = request.growth == VOLUME_FS_LIMITED;
-    uint64_t full_bytes = full_size_bytes(request.size_bytes);
+    uint64_t base_bytes = volume_fs_base_bytes(request.size_bytes);
+    uint64_t full_bytes = volume_fs_full_bytes(request.size_bytes);
+    uint64_t ample_bytes = usage.size_bytes + space_available_bytes(host, SPACE_AMPLE);
     uint64_t free_bytes = smaller(usage.free_bytes, usage.size_bytes);
     uint64_t used_bytes = usage.size_bytes - free_bytes;
-    if (is_limited && full_bytes > usage.size_bytes &&
-        full_bytes - usage.size_bytes <= space_available_bytes(host, SPACE_AMPLE))
-        return full_bytes;
-    if (request.growth == VOLUME_FS_FIXED ||
+    uint64_t reserved_bytes = full_bytes <= ample_bytes ? full_bytes : base_bytes;
+    if (request.size_bytes > 0 && reserved_bytes > usage.size_bytes &&
+        reserved_bytes <= ample_bytes)
+        return reserved_bytes;
+    if (request.growth == VOLUME_FS_FIXED || free_bytes > used_bytes ||
         free_bytes >= spare_bytes(request.growth, usage.size_bytes))
         return usage.size_bytes;
     uint64_t wanted_bytes = used_bytes + 2 * spare_bytes(request.growth, usage.size_bytes);
@@ -48,7 +66,9 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
     wanted_bytes =
         smaller(wanted_bytes, usage.size_bytes + space_available_bytes(host, SPACE_COPIES)) / MIB *
         MIB;
-    return wanted_bytes >= usage.size_bytes + STEP_BYTES_MIN ? wanted_bytes : usage.size_bytes;
+    return wanted_bytes >= usage.size_bytes + STEP_BYTES_MIN && wanted_bytes >= FS_OVERHEAD_BYTES
+               ? wanted_bytes
+               : usage.size_bytes;
 }
 
 uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t data_bytes)

@@ -76,8 +76,10 @@ static void destroy_snapshot(int snapshots_fd, const char *name)
     (void)ioctl(snapshots_fd, BTRFS_IOC_SNAP_DESTROY, &arguments);
 }
 
-int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id, struct error *error)
+int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id,
+                       uint64_t free_bytes_min, struct error *error)
 {
+    struct space space;
     char path[FS_ID_BYTES + sizeof(DATA)];
     fd_auto_t snapshots_fd = volume_fs_open(data_dir, id, FS_SNAPSHOTS, error);
     if (snapshots_fd < 0)
@@ -85,7 +87,9 @@ int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id, 
     fd_auto_t root_fd = volume_open_directory(snapshots_fd, "..", false);
     struct btrfs_ioctl_vol_args_v2 arguments = {.fd = root_fd, .flags = BTRFS_SUBVOL_RDONLY};
     (void)snprintf(path, sizeof(path), "%.16s/" DATA, volume_fs_name(snapshot_id, arguments.name));
-    int fd = ioctl(snapshots_fd, BTRFS_IOC_SNAP_CREATE_V2, &arguments) < 0
+    errno = ENOSPC;
+    int fd = space_of_fd(snapshots_fd, &space) < 0 || space.free_bytes < free_bytes_min ||
+                     ioctl(snapshots_fd, BTRFS_IOC_SNAP_CREATE_V2, &arguments) < 0
                  ? -1
                  : volume_open_directory(snapshots_fd, path, false);
     if (fd < 0 && errno == ENOSPC)

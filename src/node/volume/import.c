@@ -37,7 +37,9 @@ int volume_import(const char *data_dir, const char *name, const struct volume_ar
 {
     struct volume_staging staging;
     bool imported =
-        volume_receive(data_dir, name, arrival->dedicated_bytes, &staging, error) == 0 &&
+        volume_receive(data_dir, name,
+                       (struct volume_sizing){.dedicated_bytes = arrival->dedicated_bytes},
+                       &staging, error) == 0 &&
         receive(arrival, &staging, ret_digest, error) == 0 &&
         verify(arrival, staging.data_fd, *ret_digest, error) == 0 &&
         volume_receipt_revoke(data_dir, name, error) == 0 &&

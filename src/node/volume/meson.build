@@ -3,6 +3,7 @@ volume_lib = static_library('volume', files(
     'captures.c',
     'conversion.c',
     'filesystem.c',
+    'filesystem_headroom.c',
     'filesystem_image.c',
     'filesystem_size.c',
     'filesystem_snapshots.c',

@@ -236,10 +236,12 @@ int volume_each(const char *data_dir, volume_visit visit, void *context, struct 
 
 /* ---- Receiving from another node */
 
-int volume_stage(int volumes_fd, int dir_fd, uint64_t dedicated_bytes,
+int volume_stage(const char *data_dir, int volumes_fd, int dir_fd, struct volume_sizing sizing,
                  struct volume_staging *ret_staging, struct error *error)
 {
-    ret_staging->data_fd = volume_create_data(volumes_fd, dir_fd, dedicated_bytes);
+    ret_staging->data_fd = volume_fs_create_replacement(data_dir, volumes_fd, dir_fd, sizing)
+                               ? volume_open_data(dir_fd)
+                               : volume_create_data(volumes_fd, dir_fd, sizing.dedicated_bytes);
     ret_staging->free_level = volume_fs_of(dir_fd, DATA) != 0 ? SPACE_LAST : SPACE_COPIES;
     if (ret_staging->data_fd >= 0)
         ret_staging->links_fd = volume_open_directory(ret_staging->data_fd, "../data-links", true);
@@ -254,7 +256,7 @@ void volume_staging_close(struct volume_staging *staging)
     fd_close(staging->links_fd);
 }
 
-int volume_receive(const char *data_dir, const char *name, uint64_t dedicated_bytes,
+int volume_receive(const char *data_dir, const char *name, struct volume_sizing sizing,
                    struct volume_staging *ret_staging, struct error *error)
 {
     *ret_staging = (struct volume_staging){.data_fd = -1, .links_fd = -1};
@@ -269,7 +271,7 @@ int volume_receive(const char *data_dir, const char *name, uint64_t dedicated_by
                                ? -1
                                : volume_open_directory(incoming_fd, name, true);
     return staging_fd < 0 ? error_set_errno(error, errno, "volume %s", name)
-                          : volume_stage(fd, staging_fd, dedicated_bytes, ret_staging, error);
+                          : volume_stage(data_dir, fd, staging_fd, sizing, ret_staging, error);
 }
 
 static int accept(int volumes_fd, const char *from, const char *name, struct bytes about)

@@ -33,7 +33,7 @@ void volume_each_entry(int dir_fd, const char *path,
 int volume_set_about(const char *data_dir, const char *name, struct bytes about,
                      struct error *error);
 /* Creates the directories in the empty `dir_fd`. `ret_staging` must start with -1 in each field. */
-int volume_stage(int volumes_fd, int dir_fd, uint64_t dedicated_bytes,
+int volume_stage(const char *data_dir, int volumes_fd, int dir_fd, struct volume_sizing sizing,
                  struct volume_staging *ret_staging, struct error *error);
 /* Like `volume_accept`, for the directory `from`, which is relative to the volumes directory. */
 int volume_accept_from(const char *data_dir, const char *from, const char *name, struct bytes about,

@@ -52,7 +52,7 @@ static void restore_last(wall_ms_t expected_wall_ms)
     ck_assert_int_eq(field_number(last, "timeMs", 0), (int64_t)expected_wall_ms);
     error = ERROR_INIT;
     ck_assert_msg(snapshot_store_restore(&store, field_text(last, "id"), "b", bytes_of_string("{}"),
-                                         0, &error) == 0,
+                                         (struct volume_sizing){0}, &error) == 0,
                   "%s", error.message);
     json_decref(list);
 }
@@ -64,8 +64,9 @@ START_TEST(the_last_snapshots_stay_even_if_the_clock_goes_back)
     ck_assert_int_eq(take("three", 7000), ERROR_NONE);
     restore_last(7000);
     ck_assert_int_eq(access("volumes/b/data/three", F_OK), 0);
-    ck_assert_int_eq(
-        snapshot_store_restore(&store, "00000000", "c", bytes_of_string("{}"), 0, &error), -1);
+    ck_assert_int_eq(snapshot_store_restore(&store, "00000000", "c", bytes_of_string("{}"),
+                                            (struct volume_sizing){0}, &error),
+                     -1);
     ck_assert_int_eq(error.code, ERROR_NOT_FOUND);
     ck_assert_int_ne(access("volumes/c", F_OK), 0);
 }

@@ -30,7 +30,7 @@ void fetch_init(struct fetch *fetch, struct agent *agent, const char *claim_key,
     *fetch = (struct fetch){.agent = agent,
                             .binding = *binding,
                             .started_wall_ms = agent_now().wall_ms,
-                            .dedicated_bytes = pvc_dedicated_bytes(agent, claim_key)};
+                            .dedicated_bytes = pvc_sizing(agent, claim_key).dedicated_bytes};
     (void)snprintf(fetch->pvc, sizeof(fetch->pvc), "%s", claim_key);
     (void)model_uid_format(binding->claim_uid, fetch->uid);
 }

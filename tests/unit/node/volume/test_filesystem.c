@@ -28,6 +28,7 @@
 #define OK(call) ck_assert_msg((call) == 0, "%s: %s", #call, error.message)
 
 static struct error error;
+static const atomic_bool never = false;
 
 /* ---- Sizes */
 
@@ -36,9 +37,12 @@ static const struct {
     uint64_t request_mib, size_mib, free_mib, host_free_mib; /* The host has 100,000 MiB. */
     uint64_t expected_mib;
 } plans[] = {
-    {VOLUME_FS_LIMITED, 8192, 0, 0, 90000, 10496},        /* The whole limit is reserved. */
-    {VOLUME_FS_LIMITED, 8192, 10496, 0, 90000, 10496},    /* It is enforced. */
-    {VOLUME_FS_LIMITED, 16384, 10496, 0, 90000, 20736},   /* It can be raised. */
+    {VOLUME_FS_LIMITED, 8192, 0, 0, 90000, 18688},        /* The whole limit is reserved. */
+    {VOLUME_FS_LIMITED, 8192, 18688, 0, 90000, 18688},    /* It is enforced. */
+    {VOLUME_FS_LIMITED, 16384, 18688, 0, 90000, 37120},   /* It can be raised. */
+    {VOLUME_FS_LIMITED, 8192, 0, 0, 35000, 10496},        /* Only the files fit, */
+    {VOLUME_FS_LIMITED, 8192, 10496, 9000, 90000, 18688}, /* until the host has space. */
+    {VOLUME_FS_LIMITED, 81920, 400, 390, 13000, 400},     /* No data needs the host's last space. */
     {VOLUME_FS_LIMITED, 1024, 10496, 9000, 90000, 10496}, /* Nothing shrinks. */
     {VOLUME_FS_LIMITED, 81920, 0, 0, 50000, 2048},        /* Too large to reserve. */
     {VOLUME_FS_LIMITED, 81920, 2048, 1000, 50000, 3096},  /* It then follows the data, */
@@ -110,8 +114,8 @@ START_TEST(a_size_is_enforced_and_can_be_raised)
 {
     uint64_t id = create_volume(MIB);
     shell("! fallocate -l 300M " VOLUME "/more 2>/dev/null && rm " VOLUME "/more");
-    ck_assert_uint_eq(maintain(id, MIB).size_bytes, 257 * MIB);
-    ck_assert_uint_eq(maintain(id, 200 * MIB).size_bytes, 506 * MIB);
+    ck_assert_uint_eq(maintain(id, MIB).size_bytes, 258 * MIB);
+    ck_assert_uint_eq(maintain(id, 200 * MIB).size_bytes, 706 * MIB);
     shell("sync -f " VOLUME " && fallocate -l 300M " VOLUME "/more");
 }
 END_TEST
@@ -225,7 +229,7 @@ START_TEST(a_retired_file_system_keeps_only_its_data)
     shell("test $(df -m --output=avail . | tail -1) -gt 150 && mount -o remount,size=2g .");
     (void)maintain(id, MIB);
     ck_assert_uint_eq(digest_of(VOLUME), digest);
-    shell("test $(du -m " IMAGES "/*/btrfs.img | cut -f1) = 257");
+    shell("test $(du -m " IMAGES "/*/btrfs.img | cut -f1) = 258");
 }
 END_TEST
 
@@ -257,7 +261,7 @@ START_TEST(settling_waits_until_a_removed_snapshot_is_freed)
     const atomic_bool cancelled = false;
     uint64_t id = create_volume(MIB);
     shell("cd " VOLUME " && mkdir many && cd many && seq 2000 | xargs touch");
-    int fd = volume_fs_snapshot("a", id, 1, &error);
+    int fd = volume_fs_snapshot("a", id, 1, 0, &error);
     shell("rm -r " VOLUME "/many");
     volume_fs_remove_snapshot("a", id, 1);
     /* An open snapshot cannot be freed. */
@@ -272,10 +276,10 @@ END_TEST
 START_TEST(a_snapshot_refuses_to_omit_a_subvolume)
 {
     uint64_t id = create_volume(MIB);
-    fd_auto_t fd = volume_fs_snapshot("a", id, 1, &error);
+    fd_auto_t fd = volume_fs_snapshot("a", id, 1, 0, &error);
     ck_assert_msg(fd >= 0, "%s", error.message);
     shell("btrfs -q subvolume create " VOLUME "/d/nested");
-    ck_assert_int_eq(volume_fs_snapshot("a", id, 2, &error), -1);
+    ck_assert_int_eq(volume_fs_snapshot("a", id, 2, 0, &error), -1);
     ck_assert_int_eq(error.code, ERROR_UNSUPPORTED);
     fd_auto_t live_fd = open(VOLUME, O_RDONLY | O_CLOEXEC);
     ck_assert_int_eq(dirtree_digest(live_fd, NULL, &(uint64_t){0}, &error), -1);
@@ -302,7 +306,9 @@ START_TEST(a_compaction_frees_overwritten_data_once)
     static const atomic_bool cancelled = false;
     uint64_t id = create_volume(200 * MIB);
     shell("head -c 64M /dev/urandom >" VOLUME "/big");
-    OK(volume_fs_flush("a", id, &error));
+    fd_close(volume_fs_snapshot("a", id, 1, 0, &error));
+    volume_fs_remove_snapshot("a", id, 1);
+    ck_assert(volume_fs_settle("a", id, &never));
     overwrite_at_random(VOLUME "/big", 8000);
     OK(volume_fs_flush("a", id, &error));
     uint64_t digest = digest_of(VOLUME), free_bytes = maintain(id, MIB).free_bytes;
@@ -311,6 +317,46 @@ START_TEST(a_compaction_frees_overwritten_data_once)
     ck_assert_uint_gt(maintain(id, MIB).free_bytes, free_bytes + 32 * MIB);
     ck_assert_uint_eq(digest_of(VOLUME), digest);
     ck_assert_uint_eq(volume_fs_compact("a", id, &cancelled), 0);
+}
+END_TEST
+
+START_TEST(a_snapshot_fails_before_a_write_does)
+{
+    uint64_t id = create_volume(300 * MIB);
+    shell("head -c 290M /dev/zero >" VOLUME "/big");
+    const uint64_t needed_bytes = volume_fs_prepare_snapshot("a", id, 300 * MIB, &never);
+    OK(close(volume_fs_snapshot("a", id, 1, needed_bytes, &error)));
+    shell("dd if=/dev/zero of=" VOLUME "/big bs=1M count=289 conv=notrunc,fsync status=none");
+    OK(volume_fs_flush("a", id, &error));
+    const uint64_t free_bytes = maintain(id, 300 * MIB).free_bytes;
+    overwrite_at_random(VOLUME "/big", 4000);
+    OK(volume_fs_flush("a", id, &error));
+    ck_assert_uint_gt(maintain(id, 300 * MIB).free_bytes, free_bytes - 4 * MIB);
+    ck_assert_int_eq(volume_fs_snapshot("a", id, 2, needed_bytes, &error), -1);
+    ck_assert_int_eq(error.code, ERROR_NO_SPACE);
+    volume_fs_remove_snapshot("a", id, 1);
+    ck_assert_uint_eq(volume_fs_prepare_snapshot("a", id, 300 * MIB, &never), needed_bytes);
+    OK(close(volume_fs_snapshot("a", id, 2, needed_bytes, &error)));
+    /* A volume that cannot have the guarantee still gets its backups. */
+    ck_assert_uint_eq(volume_fs_prepare_snapshot("a", id, 400 * MIB, &never), 0);
+}
+END_TEST
+
+START_TEST(a_restore_borrows_the_reservation_on_a_full_host)
+{
+    struct volume_staging staging;
+    uint64_t id = create_volume(300 * MIB), digest = digest_of(VOLUME);
+    shell("mount -o remount,size=935m .");
+    OK(volume_receive("a", "new", (struct volume_sizing){300 * MIB, id, &never}, &staging, &error));
+    volume_staging_close(&staging);
+    shell("fallocate -l 300M a/volumes/.incoming/new/data/big");
+    ck_assert_uint_lt(volume_fs_capacity(300 * MIB, maintain(id, 300 * MIB).size_bytes), 300 * MIB);
+    volume_forget_received("a");
+    volume_fs_close_all("a");
+    shell("mount -o remount,size=3g . && flock " IMAGES "/*/btrfs.img true");
+    OK(volume_fs_open_all("a", &error));
+    ck_assert_uint_eq(digest_of(VOLUME), digest);
+    ck_assert_uint_eq(maintain(id, 300 * MIB).size_bytes, 931 * MIB);
 }
 END_TEST
 
@@ -344,7 +390,7 @@ static int refresh(uint64_t *ret_scanned_bytes)
     struct replica_base base;
     int delta_fd = memfd_create("delta", MFD_CLOEXEC);
     capture.fd = capture.filesystem_id != 0
-                     ? volume_fs_snapshot("a", capture.filesystem_id, 1, &error)
+                     ? volume_fs_snapshot("a", capture.filesystem_id, 1, 0, &error)
                      : open(VOLUME, O_RDONLY | O_CLOEXEC);
     OK(replica_update_open(&options, &update, &error));
     OK(volume_sender_open("a", "v", 2, NULL, &sender, &error));
@@ -397,6 +443,8 @@ START_TEST(a_refresh_reads_only_the_extents_that_changed)
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
         char command[300];
         (void)snprintf(command, sizeof(command), "cd " VOLUME " && %s", changes[i]);
+        /* Btrfs must copy a block even if the snapshot that had it is gone. */
+        ck_assert(volume_fs_settle("a", volume_fs_of(AT_FDCWD, VOLUME), &never));
         shell(command);
         OK(refresh(&scanned_bytes));
         ck_assert_msg(digest_of(REPLICA) == digest_of(VOLUME), "missed: %s", changes[i]);
@@ -414,14 +462,17 @@ START_TEST(the_attributes_of_btrfs_are_not_copied)
 }
 END_TEST
 
-START_TEST(a_file_that_is_overwritten_in_place_is_read_in_full)
+START_TEST(a_block_that_is_overwritten_between_all_snapshots_is_replicated)
 {
-    uint64_t scanned_bytes = 0;
-    (void)create_volume(MIB);
-    shell("cd " VOLUME " && touch fixed && chattr +C fixed && head -c 1M big >>fixed");
-    OK(refresh(&scanned_bytes));
-    OK(refresh(&scanned_bytes));
-    ck_assert_uint_ge(scanned_bytes, MIB);
+    uint64_t scanned_bytes = 0, id = create_volume(MIB);
+    for (int i = 0; i < 4; i++) {
+        shell("for mode in direct sync; do dd if=/dev/urandom of=" VOLUME
+              "/big bs=4k count=1 oflag=$mode conv=notrunc status=none; done");
+        OK(refresh(&scanned_bytes));
+        ck_assert_uint_eq(digest_of(REPLICA), digest_of(VOLUME));
+        ck_assert(volume_fs_settle("a", id, &never));
+        OK(volume_fs_flush("a", id, &error));
+    }
 }
 END_TEST
 
@@ -550,9 +601,11 @@ int main(void)
         tcase_add_test(tcase, settling_waits_until_a_removed_snapshot_is_freed);
         tcase_add_test(tcase, a_snapshot_refuses_to_omit_a_subvolume);
         tcase_add_test(tcase, a_compaction_frees_overwritten_data_once);
+        tcase_add_test(tcase, a_snapshot_fails_before_a_write_does);
+        tcase_add_test(tcase, a_restore_borrows_the_reservation_on_a_full_host);
         tcase_add_test(tcase, a_refresh_reads_only_the_extents_that_changed);
         tcase_add_test(tcase, the_attributes_of_btrfs_are_not_copied);
-        tcase_add_test(tcase, a_file_that_is_overwritten_in_place_is_read_in_full);
+        tcase_add_test(tcase, a_block_that_is_overwritten_between_all_snapshots_is_replicated);
         tcase_add_test(tcase, a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system);
         tcase_add_test(tcase, a_replica_that_cannot_be_mounted_is_set_aside);
         tcase_add_test(tcase, a_replica_that_is_not_mounted_is_kept);

@@ -282,7 +282,8 @@ static void fill(struct volume_staging *staging, const char *file)
 static void receive(const char *name, const char *file)
 {
     struct volume_staging staging;
-    ck_assert_int_eq(volume_receive(place, name, 0, &staging, &ERROR_INIT), 0);
+    ck_assert_int_eq(volume_receive(place, name, (struct volume_sizing){0}, &staging, &ERROR_INIT),
+                     0);
     fill(&staging, file);
 }
 
@@ -307,7 +308,8 @@ START_TEST(a_capture_becomes_a_volume)
 {
     struct error error = ERROR_INIT;
     struct volume_staging staging;
-    ck_assert_int_eq(volume_capture_create(place, 7, 0, &staging, &error), 0);
+    ck_assert_int_eq(volume_capture_create(place, 7, (struct volume_sizing){0}, &staging, &error),
+                     0);
     fill(&staging, "file");
     ck_assert(!is_there("b") && exists(".captures/0000000000000007"));
     ck_assert_msg(volume_capture_accept(place, 7, "b", about, &error) == 0, "%s", error.message);

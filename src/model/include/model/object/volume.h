@@ -29,6 +29,8 @@ bool model_driver_is_external(const char *driver);
 
 /* A PVC with this annotation gets no volume until it adopts one (`shoal volume adopt`). */
 #define MODEL_ANNOTATION_ADOPTING "shoal.dev/adopting"
+/* On a PersistentVolume: how much of the request its node provides (docs/adr/0266). */
+#define MODEL_ANNOTATION_CAPACITY "shoal.dev/capacity"
 
 /* Marks the temporary PVC of `shoal volume restore` with the UID of the PVC that it restores. */
 #define MODEL_LABEL_RESTORE_OF "shoal.dev/restore-of"
@@ -188,5 +190,10 @@ bool model_pv_set_node(json_t *volume, const char *node_name);
 
 /* Appends a list of access modes, such as "RWO,RWX". */
 void model_cell_access_modes(const json_t *modes, struct model_cell *cell);
+
+/* Returns the MODEL_ANNOTATION_CAPACITY of a PersistentVolume, or NULL. */
+json_t *model_volume_capacity(const json_t *volume);
+/* Sets it, or removes it for 0, and raises spec.capacity to it. Returns true if it has changed. */
+bool model_volume_set_capacity(json_t *volume, uint64_t size_bytes);
 
 #endif

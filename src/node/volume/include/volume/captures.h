@@ -17,10 +17,10 @@ struct volume_capture {
 
 /* Creates the capture's directories. Its data can be the copy of a mirror in the parent directory
  * of `data_fd`. Call `volume_staging_close` also after a failure. */
-int volume_capture_create(const char *data_dir, uint64_t id, uint64_t dedicated_bytes,
+int volume_capture_create(const char *data_dir, uint64_t id, struct volume_sizing sizing,
                           struct volume_staging *ret_staging, struct error *error);
 /* Like `volume_capture_create`, and copies the directory `from_fd`, which must not change. */
-int volume_capture_copy(const char *data_dir, uint64_t id, uint64_t dedicated_bytes, int from_fd,
+int volume_capture_copy(const char *data_dir, uint64_t id, struct volume_sizing sizing, int from_fd,
                         const atomic_bool *cancelled, struct error *error);
 /* Removes a capture, or all of them if `id` is 0. May take minutes. */
 int volume_capture_remove(const char *data_dir, uint64_t id, struct error *error);

@@ -59,16 +59,20 @@ enum volume_fs_growth {
 
 struct volume_fs_request {
     enum volume_fs_growth growth;
-    uint64_t size_bytes; /* The PVC's size, for VOLUME_FS_LIMITED. */
+    uint64_t size_bytes; /* The PVC's size, which is reserved, or 0. */
 };
 
 struct volume_fs_usage {
     uint64_t size_bytes, free_bytes;
 };
 
-/* Returns the size that the file system should have, which is never less than its current one. A
- * whole limit is reserved, with a quarter more for snapshots and metadata, if that leaves `host`
- * ample space. Otherwise the file system grows ahead of its data. Pure. */
+/* Returns the size in which files of `request_bytes` can be rewritten after a snapshot. Pure. */
+uint64_t volume_fs_full_bytes(uint64_t request_bytes);
+/* Returns how much of the request a file system of `size_bytes` holds. Pure. */
+uint64_t volume_fs_capacity(uint64_t request_bytes, uint64_t size_bytes);
+/* Returns the size that the file system should have, which is never less than its current one. It
+ * is the full size, or else one that holds the request, if that leaves `host` ample space. The file
+ * system also grows ahead of its data. Pure. */
 uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage usage,
                         const struct space *host);
 /* Returns true if the file system is mounted. Fast. */
@@ -82,6 +86,14 @@ uint64_t volume_fs_compact(const char *data_dir, uint64_t id, const atomic_bool 
 
 /* ---- Snapshots. They are only temporary copies, so removing them needs no proof. */
 
+/* Returns true if so little is free that idle snapshots and overwritten data should be freed. Pure.
+ */
+bool volume_fs_is_crowded(uint64_t limit_bytes, struct volume_fs_usage usage);
+/* Returns the free space without which a snapshot could make a later write fail, and tries to free
+ * that much, which may take hours. Returns 0 if no amount is enough: the volume has no limit, has
+ * exceeded it, or lacks its full size. */
+uint64_t volume_fs_prepare_snapshot(const char *data_dir, uint64_t id, uint64_t limit_bytes,
+                                    const atomic_bool *cancelled);
 /* Writes the file system's dirty data, so that a snapshot has little left to write. */
 int volume_fs_flush(const char *data_dir, uint64_t id, struct error *error);
 /* Flushes, and waits up to 10 s until the space of removed snapshots has been freed. Returns false
@@ -89,9 +101,10 @@ int volume_fs_flush(const char *data_dir, uint64_t id, struct error *error);
 bool volume_fs_settle(const char *data_dir, uint64_t id, const atomic_bool *cancelled);
 /* Takes a snapshot, and returns a descriptor of its `data`. It has every write that completed
  * before the call. Of later ones, it has what a power failure could leave. Fails with
- * ERROR_UNSUPPORTED if a pod has created a subvolume, which it would lack. */
+ * ERROR_UNSUPPORTED if a pod has created a subvolume, which it would lack, and with ERROR_NO_SPACE
+ * if less than `free_bytes_min` is free. */
 int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id,
-                       struct error *error);
+                       uint64_t free_bytes_min, struct error *error);
 /* The snapshot need not exist. Its space is freed in the background. */
 void volume_fs_remove_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id);
 

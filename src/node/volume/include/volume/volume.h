@@ -76,6 +76,13 @@ bool volume_records_exist(const char *data_dir, bool create);
  * later deleted. */
 int volume_distrust_records(const char *data_dir, struct error *error);
 
+/* Decides where staged data goes (volume/filesystem.h). All zero selects a directory. */
+struct volume_sizing {
+    uint64_t dedicated_bytes;
+    uint64_t replaced_id;         /* For a restore: the file system that may give up space, or 0. */
+    const atomic_bool *cancelled; /* Required with `replaced_id`. */
+};
+
 /* Empty directories on one file system, in which new data is put together. */
 struct volume_staging {
     int data_fd;
@@ -85,7 +92,7 @@ struct volume_staging {
 
 /* Creates the directories for receiving the volume `name`. Call `volume_staging_close` also after a
  * failure. */
-int volume_receive(const char *data_dir, const char *name, uint64_t dedicated_bytes,
+int volume_receive(const char *data_dir, const char *name, struct volume_sizing sizing,
                    struct volume_staging *ret_staging, struct error *error);
 void volume_staging_close(struct volume_staging *staging);
 /* Durably turns the staged data into the volume. Existing data is kept as "NAME-old-NUMBER". */
