@@ -1,6 +1,7 @@
 """Fills /data and keeps changing it, for tests/release/large-volumes: writers.py sqlite MIB | files COUNT
 
-If /data is filled already, checks that it is complete and of one instant instead."""
+If /data is filled already, checks that it is complete and of one instant instead.
+With a third argument, calls only that method and prints its result."""
 import os
 import pathlib
 import random
@@ -38,6 +39,16 @@ class Database:
             for amount in 1, -1:
                 self.db.execute('UPDATE rows SET balance = balance + ?, changes = changes + 1 WHERE id = ?',
                                 (amount, random.randrange(self.count)))
+
+    def rewrite(self):
+        """Changes each page once, in random order."""
+        rows = random.sample(range(self.count), self.count)
+        for first in range(0, self.count, 2000):
+            with self.db:
+                self.db.executemany('UPDATE rows SET changes = changes + 2 WHERE id = ?', zip(rows[first:first + 2000]))
+
+    def rewrites(self):
+        return f'{self.verify() / self.count:g}'
 
     def verify(self):
         assert self.db.execute('PRAGMA quick_check').fetchall() == [('ok',)]
@@ -79,6 +90,9 @@ class Files:
 
 def main():
     writer = {'sqlite': Database, 'files': Files}[sys.argv[1]](int(sys.argv[2]))
+    if len(sys.argv) > 3:
+        print(getattr(writer, sys.argv[3])() or 'done')
+        return
     if (DATA / 'filled').exists():
         print('verified after', writer.verify(), 'changes', flush=True)
         pathlib.Path('/tmp/ready').touch()
