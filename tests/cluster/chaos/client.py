@@ -6,6 +6,7 @@ and it reaches both sides of a partition, as the clients of a real cluster toget
 import contextlib
 import itertools
 import os
+import signal
 import threading
 import time
 
@@ -17,7 +18,8 @@ TIMEOUT_S = 10
 
 
 class Client:
-    def __init__(self, directory, copies):
+    def __init__(self, directory, nodes, copies):
+        self.nodes = {node.machine: node for node in nodes}
         self.copies = copies
         # The full path of a socket may be too long for connect().
         self.directory = f'/proc/self/fd/{os.open(directory, os.O_RDONLY)}'
@@ -28,11 +30,22 @@ class Client:
         self.first_acknowledged_at = {}  # by server
         self.last_write_at = time.monotonic()  # when the newest acknowledged write was sent
         self.last_error = ''
+        self.awaits_report = False  # A server lacks rows. The client does not write to it until that is explained.
         self.node = None  # where that write went
         threading.Thread(target=self._discover, daemon=True).start()
 
     def down_for_s(self):
         return time.monotonic() - self.last_write_at
+
+    def _node_of(self, server):
+        return self.nodes[server.split('-')[0]]
+
+    def _connect(self, server):
+        return contextlib.closing(postgres.Connection(f'{self.directory}/{server}/.s.PGSQL.5432', TIMEOUT_S))
+
+    def _newest_server(self):
+        with self.lock:
+            return max(self.first_acknowledged_at, key=self.first_acknowledged_at.get)
 
     def _discover(self):
         known = set()
@@ -44,11 +57,10 @@ class Client:
 
     def _serve(self, server):
         """Writes to one start of one server until its socket is dead."""
-        path = f'{self.directory}/{server}/.s.PGSQL.5432'
         silent_since = time.monotonic()
         while time.monotonic() - silent_since < 60:
             try:
-                with contextlib.closing(postgres.Connection(path, TIMEOUT_S)) as connection:
+                with self._connect(server) as connection:
                     self._check_rows(server, connection)
                     while True:
                         self._write(server, connection)
@@ -69,7 +81,9 @@ class Client:
         if not missing:
             return
         first_at, last_at = min(map(expected.get, missing)), max(map(expected.get, missing))
-        allowed, reason = self.copies.may_lose(server.split('-')[0]), None
+        self.awaits_report = True
+        allowed, reason = self.copies.may_lose(self._node_of(server)), None
+        self.awaits_report = False
         if isinstance(allowed, str):
             reason = allowed
         elif first_at < allowed.since:
@@ -87,9 +101,14 @@ class Client:
 
     def check_rows_now(self):
         """Checks the newest server again, at the end of a run."""
-        server = max(self.first_acknowledged_at, key=self.first_acknowledged_at.get)
-        with contextlib.closing(postgres.Connection(f'{self.directory}/{server}/.s.PGSQL.5432', TIMEOUT_S)) as connection:
+        server = self._newest_server()
+        with self._connect(server) as connection:
             self._check_rows(server, connection)
+
+    def kill_server(self):
+        journal.detail(f'the server on {self.node} is killed')
+        with self._connect(self._newest_server()) as connection:
+            os.kill(connection.server_pid(), signal.SIGKILL)
 
     def _write(self, server, connection):
         """Oracle: once a newer server has acknowledged a write, no older one accepts another."""
@@ -97,7 +116,7 @@ class Client:
         connection.query(f'insert into rows values ({row})')
         with self.lock:
             self.acknowledged[row] = time.time()
-            self.last_write_at, self.node = sent_at, server.split('-')[0]
+            self.last_write_at, self.node = sent_at, self._node_of(server)
             own_start = self.first_acknowledged_at.setdefault(server, time.monotonic())
             for other, start in self.first_acknowledged_at.items():
                 if own_start < start < sent_at:

@@ -10,7 +10,6 @@ from client import Client
 from copies import Copies
 from node import ROOT, RUN_DIRECTORY, Node, machines
 
-NODES_COUNT = 4
 RECOVERY_S = 60
 FAILOVER_S = 25  # Enough for a lease to expire, and for a replica to take over.
 SERVICE = ('10.96.54.32', 5432)  # as in database.yaml
@@ -23,9 +22,10 @@ PROBE = r'exec 3<>/dev/tcp/%s/%d; printf "\0\0\0\10\4\322\26\57" >&3; read -rn1 
 
 
 class Cluster:
-    def __init__(self, image):
-        self.nodes = [Node(number + 1) for number in range(NODES_COUNT)]
-        self.spare = Node(NODES_COUNT + 1)  # boots the clones
+    def __init__(self, image, size):
+        self.size = size  # at the start, and for most steps
+        self.nodes = [Node(number + 1) for number in range(max(size, 3))]
+        self.spare = Node(len(self.nodes) + 1)  # boots the clones
         self.faults = []  # those that are not repaired yet
         self.chores = []  # commands that a fault interrupted, to be repeated after the repair
         self.clock_offset_s = 0  # of a correct clock: the days that have passed
@@ -34,36 +34,43 @@ class Cluster:
         self.has_offsite_backup = False
         self.slowest_recovery_s = 0
         self.advised_adoptions_count = 0
-        machines('machines_make', NODES_COUNT + 1)
-        self.spare.power_off()
+        self.long_outages_count = 0
+        machines('machines_make', len(self.nodes) + 1)
+        for node in (*self.nodes[size:], self.spare):
+            node.power_off()
+            node.synchronized = False
         servers = SHARED / 'servers'
         servers.mkdir()
         servers.chmod(0o777)
         MANIFEST.write_text((ROOT / 'tests/cluster/chaos/database.yaml').read_text().replace('@SERVERS@', str(servers)))
         shutil.copy(image, IMAGE)
         self.copies = Copies(self)
-        self.client = Client(servers, self.copies)
+        self.client = Client(servers, self.nodes, self.copies)
+        self.status_oracle = status.StatusOracle(self.nodes, self.client)
 
     def start(self):
-        first = self.nodes[0]
+        first, *others = self.nodes[:self.size]
         self.found(first)
-        for node in self.nodes[1:]:
+        for node in others:
             self.join(node)
-        for node in self.nodes:
+        for node in self.members():
             self.load_image(node)
         # The database starts on the first node, so that a seed replays the same steps.
-        for node in self.nodes[1:]:
+        for node in others:
             self.must('cordon', node)
         self.must('apply', '-f', MANIFEST)
         self.recover()
-        for node in self.nodes[1:]:
+        for node in others:
             self.must('uncordon', node)
-        self.status_oracle = status.StatusOracle(self.nodes, self.client)
+        self.status_oracle.has_database = True
 
     # ---- which nodes
 
     def members(self):
         return [node for node in self.nodes if node.member]
+
+    def named(self, name):
+        return next((node for node in self.nodes if node.name == name), None)
 
     def running(self):
         """Returns the members that an operator can log in to and give commands."""
@@ -78,14 +85,18 @@ class Cluster:
 
     def pick(self, random, nodes):
         """Picks the database's node half of the time, if it is among the nodes."""
-        favorites = [node for node in nodes if node.name == self.client.node]
+        favorites = [node for node in nodes if node is self.client.node]
         return random.choice(favorites if random.random() < 0.5 and favorites else nodes)
 
     # ---- what procedures share
 
-    def found(self, node):
+    def _enroll(self, node, flags):
         node.member = True
-        node.start_agent([])
+        node.has_name_flag |= node.hostname != node.name  # Without its state, it could take another node's name.
+        node.start_agent(flags)
+
+    def found(self, node):
+        self._enroll(node, [])
 
     def join(self, node):
         """Starts an agent with --join and a new token, as for a new node."""
@@ -95,8 +106,7 @@ class Cluster:
             raise journal.Failure(f'{seeds[0]} prints no token: {token.output}')
         (node.config / 'token').touch(mode=0o600)
         (node.config / 'token').write_text(token.output)
-        node.member = True
-        node.start_agent(['--join', ','.join(seed.address for seed in seeds), '--token-file', '/etc/shoal/token'])
+        self._enroll(node, ['--join', ','.join(seed.address for seed in seeds), '--token-file', '/etc/shoal/token'])
 
     def load_image(self, node):
         """Loads the image, which stands in for a registry."""
@@ -105,10 +115,10 @@ class Cluster:
     def invite_failover(self, absent):
         """Keeps a node away until its volume has failed over automatically, or for as long as that would take."""
         others = [node for node in self.running() if node is not absent]
-        if self.client.node == absent.name and others and \
+        if self.client.node is absent and others and \
                 '"shoal.dev/failover": "automatic"' in others[0].shoal('get', 'pvc', 'data', '-o', 'json', quiet=True).output:
             journal.detail(f'{absent} stays away')
-            journal.wait(FAILOVER_S, lambda: self.client.node != absent.name)
+            journal.wait(FAILOVER_S, lambda: self.client.node is not absent)
 
     def lose_state(self, node):
         node.synchronized = False
@@ -150,9 +160,15 @@ class Cluster:
                 self.votes_lost = not self.reset_voters(node)
             elif adoption := re.search(r'`shoal (volume adopt [^`]* --node (\S+) --replace)`', advice):
                 journal.detail(f'Shoal advises:\n{advice}')
-                if adoption[2] != self.client.node:
+                if adoption[2] != self.client.node.name:
                     raise journal.Failure(f'status advises the volume on {adoption[2]}, but the newest is on {self.client.node}')
                 self.advised_adoptions_count += node.shoal(*adoption[1].split()).ok
+            elif adoption := re.search(r'earlier PVC of this name; run `shoal (volume adopt [^`]*)`', advice):
+                journal.detail(f'Shoal advises:\n{advice}')
+                node.shoal(*adoption[1].split())
+            elif re.search(r'back-off \d\d+ s: \d+ nodes died in a row', advice):
+                # A new template ends the back-off, which would otherwise take half of a run. A short one is waited for.
+                node.shoal('rollout', 'restart', 'deployment/db', timeout_s=10)
             elif 'shoal volume adopt' in advice:
                 self._handle_orphans(node, advice, obstructive='unbound volume' in output)
 
@@ -172,7 +188,7 @@ class Cluster:
         result = node.shoal('volume', 'list', '-A', '-o', 'json', timeout_s=10, quiet=True)
         listing = json.loads(result.output) if result.ok else {'claims': [], 'orphans': []}
         # The node that last ran the database may also have older copies, under other names.
-        current = [(claim['volume'], self.client.node) for claim in listing['claims'] if claim['claim'] == 'data']
+        current = [(claim['volume'], str(self.client.node)) for claim in listing['claims'] if claim['claim'] == 'data']
         for orphan in listing['orphans']:
             holder = orphan['node']
             volume = (orphan['volume'], '--node', holder)
@@ -197,7 +213,7 @@ class Cluster:
             if via is None or via.member:
                 self.must(*words, via=via)
         chores_done_at = time.monotonic()
-        while not journal.wait(2, lambda: self.client.last_write_at > chores_done_at):
+        while not journal.wait(2, lambda: self.client.last_write_at > chores_done_at, 0.1):
             if time.monotonic() - repaired_at > RECOVERY_S:
                 raise journal.Failure(f'the database accepts no writes {RECOVERY_S} s after the repair '
                                       f'(last error: {self.client.last_error})')
@@ -205,23 +221,39 @@ class Cluster:
             self.follow_advice()
         self.slowest_recovery_s = max(self.slowest_recovery_s, time.monotonic() - repaired_at)
         for node in self.members():
-            if not journal.wait(repaired_at + RECOVERY_S - time.monotonic(), lambda: not self._defect(node)):
-                raise journal.Failure(f'{RECOVERY_S} s after the repair, {node} {self._defect(node)}')
+            self._await_service(node, repaired_at + RECOVERY_S)
         for node in self.members():
             node.synchronized = True
         self.copies.lossless = None
 
+    def _await_service(self, node, deadline):
+        last = None
+        while defect := self._defect(node):
+            if time.monotonic() > deadline:
+                raise journal.Failure(f'{RECOVERY_S} s after the repair, {node} {defect}')
+            if defect != last:
+                journal.detail(f'waiting: {node} {defect}')
+            last = defect
+            journal.pause(0.4)
+
     def _wrong_members(self, node):
-        result = node.shoal('gossip', 'status', '-o', 'json', timeout_s=10, quiet=True)
-        if not result.ok:
-            return f'does not respond: {result.output}'
-        alive = sorted(member['name'] for member in json.loads(result.output)['members'] if member['state'] == 'alive')
-        return None if alive == [member.name for member in self.members()] else f'sees these members alive: {alive}'
+        gossip = node.get('/shoal/v1/gossip', 10)
+        if not gossip:
+            return 'does not respond'
+        alive = sorted((member['name'], member['address'].split(':')[0]) for member in gossip['members'] if member['state'] == 'alive')
+        expected = sorted((member.name, member.address) for member in self.members())
+        return None if alive == expected else f'sees these members alive: {alive}, instead of {expected}'
+
+    def is_ready(self, node, via):
+        conditions = via.get(f'/api/v1/nodes/{node}').get('status', {}).get('conditions', [])
+        return any(condition['type'] == 'Ready' and condition['status'] == 'True' for condition in conditions)
 
     def _defect(self, node):
         self.supervise()
         if wrong := self._wrong_members(node):
             return wrong
+        if not self.is_ready(node, node):
+            return 'is not Ready'
         if not node.run('bash', '-c', PROBE, timeout_s=2).ok:
             self.follow_advice()
             return 'does not reach the database through its Service'
@@ -229,8 +261,12 @@ class Cluster:
 
     def describe(self):
         """Logs what an operator would look at after a failure."""
+        for node in self.members():
+            journal.log(f'{node.machine}: name {node}, hostname {node.hostname}, address {node.address}, fault: {node.fault}')
+            journal.detail('\n'.join(node.agent_output().splitlines()[-25:]))
         for node in self.running():
             node.shoal('status', timeout_s=10)
         for node in self.running()[:1]:
-            for words in ('get pods,pvc,pv -o wide', 'volume list', 'lease list', 'logs deployment/db --tail 10'):
+            for words in ('get pods,pvc,pv -o wide', 'volume list -A', 'lease list', 'get events', 'get pvc data -o jsonpath={.status}',
+                          'logs deployment/db --tail 10'):
                 node.shoal(*words.split(), timeout_s=10)

@@ -19,12 +19,17 @@ spec:
       volumes:
         - {name: data, persistentVolumeClaim: {claimName: data}}
         - {name: servers, hostPath: {path: "@SERVERS@"}}
+        - {name: machine, hostPath: {path: /etc/hostname, type: File}}  # It keeps the machine's first name.
+        - {name: archive, hostPath: {path: /archive/db, type: DirectoryOrCreate}}  # mounts.py makes it hang.
       containers:
         - name: db
           image: shoal.example/postgres:15
-          env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
           readinessProbe: {tcpSocket: {port: 5432}, periodSeconds: 1}
-          volumeMounts: [{name: data, mountPath: /data}, {name: servers, mountPath: /servers}]
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: servers, mountPath: /servers}
+            - {name: machine, mountPath: /machine}
+            - {name: archive, mountPath: /archive}
 ---
 apiVersion: v1
 kind: Service

@@ -3,42 +3,45 @@ import os
 import subprocess
 
 import journal
+import state_file
+from cluster import MANIFEST, RECOVERY_S
 from node import machines
 
 DAY_S = 86400
 CLOCK_ERRORS_S = (600, 2 * DAY_S, 40 * DAY_S, 3 * 365 * DAY_S, 20 * 365 * DAY_S)
 PAGE_BYTES = 4096
 CLONE_RUNS_S = 8
+REPAIR = ('admin', 'state', 'repair')
 
 
-def _intact(cluster):
+def intact(cluster):
     return [node for node in cluster.running() if not node.fault]
 
 
-def _mark(nodes, fault):
+def mark(nodes, fault):
     for node in nodes:
         node.fault = fault
     if fault:
         journal.detail(f'{fault}: {" ".join(map(str, nodes))}')
 
 
-def power_cut(cluster, random, victims=None):
-    nodes = _intact(cluster)
+def power_cut(cluster, random, victims=None, is_slow=True):
+    nodes = intact(cluster)
     victims = victims or (nodes if random.random() < 0.15 else [cluster.pick(random, nodes)])
     is_total = set(victims) == set(cluster.members())
     if is_total:
         cluster.copies.forbid_loss('a power cut of the whole cluster')
-    _mark(victims, 'off')
+    mark(victims, 'off')
     for node in victims:
         node.power_off()
     yield
     # After a total power cut, the database's node is slow to boot.
-    for node in sorted(random.sample(victims, len(victims)), key=lambda node: is_total and node.name == cluster.client.node):
-        if is_total:
+    for node in sorted(random.sample(victims, len(victims)), key=lambda node: is_total and node is cluster.client.node):
+        if is_total and is_slow:
             cluster.invite_failover(node)
         node.power_on()
         node.start_agent()
-    _mark(victims, None)
+    mark(victims, None)
 
 
 def blackout(cluster, random):
@@ -46,20 +49,20 @@ def blackout(cluster, random):
 
 
 def partition(cluster, random, victims=None):
-    nodes = _intact(cluster)
+    nodes = intact(cluster)
     side = victims or [cluster.pick(random, nodes)]
     if not victims and len(nodes) > 2 and random.random() < 0.4:
         side.append(random.choice([node for node in nodes if node not in side]))
-    _mark(side, 'partitioned')
+    mark(side, 'partitioned')
     machines('machines_part', *side)
     yield
     machines('machines_join', *side)
-    _mark(side, None)
+    mark(side, None)
 
 
 def full_disk(cluster, random, node=None):
-    node = node or cluster.pick(random, _intact(cluster))
-    _mark([node], 'disk full')
+    node = node or cluster.pick(random, intact(cluster))
+    mark([node], 'disk full')
     with open(node.data / 'ballast', 'wb') as file:
         size = 0
         for chunk in (64 << 20, 1 << 20, PAGE_BYTES):
@@ -71,24 +74,83 @@ def full_disk(cluster, random, node=None):
                 pass
     yield
     (node.data / 'ballast').unlink(missing_ok=True)
-    _mark([node], None)
+    mark([node], None)
+
+
+def failed_disk(cluster, random, node=None):
+    """The disk returns errors until the node's next boot."""
+    node = node or cluster.pick(random, intact(cluster))
+    mark([node], 'disk returns errors')
+    node.disk.fail()
+    if not cluster.faults:
+        journal.expect(f'{node} stops being Ready after its disk has failed',
+                       lambda: not any(cluster.is_ready(node, via) for via in cluster.running()), RECOVERY_S)
+    yield
+    if node.disk.has_failed:
+        node.power_off()
+        node.power_on()
+        node.start_agent()
+    mark([node], None)
 
 
 def clock_jump(cluster, random):
-    node = cluster.pick(random, _intact(cluster))
+    node = cluster.pick(random, intact(cluster))
     error_s = random.choice(CLOCK_ERRORS_S) * random.choice((-1, 1))
-    _mark([node], f'clock off by {error_s:+} s')
+    mark([node], f'clock off by {error_s:+} s')
     node.set_clock(cluster.clock_offset_s + error_s)
     yield
     node.set_clock(cluster.clock_offset_s)
-    _mark([node], None)
+    mark([node], None)
+
+
+def _expect_refusal(node):
+    """Boots a node whose state file is damaged. Its agent must exit and name the remedy."""
+    node.power_on()
+    has_started = node.start_agent()
+    node.stop_agent()
+    advice = node.agent_output()
+    journal.detail(advice[-600:])
+    if has_started or 'damaged' not in advice or ' '.join(REPAIR) not in advice:
+        raise journal.Failure(f'the agent of {node} does not say how to repair its state file')
+
+
+def damaged_record(cluster, random, wanted=None):
+    """One bit flips in any record of the state file, or in the object with the wanted key."""
+    is_alone = len(cluster.members()) == 1
+    node = cluster.pick(random, cluster.members() if is_alone else cluster.replaceable())
+    node.power_off()
+    with open(node.data / 'state.mdb', 'r+b') as file:
+        data = file.read()
+        tables = state_file.tables(data)
+        table = 'objects' if wanted or random.random() < 0.5 else random.choice(list(tables))
+        key, value = random.choice([record for record in tables[table] if wanted in (None, record[0])])
+        offset = file.seek(random.choice(value))
+        file.write(bytes([data[offset] ^ 1 << random.randrange(8)]))
+    mark([node], f'state record {key} in {table} damaged')
+    cluster.lose_state(node)
+    _expect_refusal(node)
+    yield
+    result = node.shoal(*REPAIR)
+    if not result.ok and is_alone and '--accept-loss' in result.output:
+        result = node.shoal(*REPAIR, '--accept-loss')
+        cluster.copies.forget_epochs()
+        cluster.chores.append((('apply', '-f', MANIFEST), None))
+    if not result.ok or not node.start_agent():
+        raise journal.Failure(f'{node} does not start after the repair of its state file: {result.output}')
+    if is_alone and 'lease reset' in result.output:
+        cluster.votes_lost = not cluster.reset_voters(node)
+    mark([node], None)
+
+
+def damaged_pvc(cluster, random):
+    yield from damaged_record(cluster, random, b'persistentvolumeclaims/default/data')
 
 
 def damaged_state(cluster, random):
     node = cluster.pick(random, cluster.replaceable())
     path = node.data / 'state.mdb'
     damage = random.choice(('truncated', 'header overwritten', 'data overwritten'))
-    _mark([node], f'state file {damage}')
+    mark([node], f'state file {damage}')
     node.power_off()
     with open(path, 'r+b') as file:
         if damage == 'truncated':
@@ -99,16 +161,10 @@ def damaged_state(cluster, random):
             file.seek(2 * PAGE_BYTES)
             file.write(random.randbytes(path.stat().st_size - 2 * PAGE_BYTES))
     cluster.lose_state(node)
-    node.power_on()
-    node.start_agent()
-    node.stop_agent()
-    advice = node.agent_output()
-    journal.detail(advice[-600:])
-    if 'damaged' not in advice or '--join' not in advice:
-        raise journal.Failure(f'the agent of {node} does not say how to repair its state file')
+    _expect_refusal(node)
     yield
     path.rename(node.data / 'state.mdb.damaged')
-    _mark([node], None)
+    mark([node], None)
     cluster.join(node)
 
 

@@ -2,6 +2,8 @@
 import threading
 import time
 
+WAIT_S = 180  # Enough for a whole copy of the volume on a busy machine.
+
 _started = time.monotonic()
 _lock = threading.Lock()
 _verdicts = []
@@ -13,7 +15,7 @@ class Failure(Exception):
 
 def log(text):
     with _lock:
-        print(f'{time.monotonic() - _started:7.1f} {text}', flush=True)
+        print(f'{time.strftime("%T", time.gmtime())} {time.monotonic() - _started:7.1f} {text}', flush=True)
 
 
 def detail(text):
@@ -24,6 +26,16 @@ def detail(text):
 def report(text):
     """Records a failure from a background thread. The driver raises it at its next pause."""
     _verdicts.append(text)
+
+
+def _report_exception(thread):
+    """An oracle whose thread has died must not let the run pass."""
+    if thread.exc_type is not Failure:
+        threading.__excepthook__(thread)
+    report(f'a thread of the test failed: {thread.exc_value!r}')
+
+
+threading.excepthook = _report_exception
 
 
 def pause(seconds):
@@ -42,3 +54,8 @@ def wait(seconds, condition, interval_max_s=0.5):
         pause(interval)
         interval = min(interval * 1.5, interval_max_s)
     return True
+
+
+def expect(what, condition, seconds=WAIT_S, interval_max_s=0.5):
+    if not wait(seconds, condition, interval_max_s):
+        raise Failure(f'not within {seconds} s: {what}')

@@ -1,24 +1,29 @@
 """One node: its power, disk, clock and agent. The machines themselves are those of scripts/lib/machines.sh."""
 import collections
+import contextlib
+import http.client
+import json
 import os
 import pathlib
 import signal
+import socket
 import struct
 import subprocess
 
 import journal
+from disk import Disk
 
-DISK_SIZE = '1g'
 SHUTDOWN_S = 150  # The pod's grace period, and the wait for the replicas.
 RUN_DIRECTORY = pathlib.Path(os.environ['CHAOS_RUN_DIRECTORY'])
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 CRASH_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS)
 
-Result = collections.namedtuple('Result', 'ok output')
+Result = collections.namedtuple('Result', 'ok output timed_out')
 
 
 def machines_command(*words):
     script = 'set -euo pipefail; source "$0/common.sh"; source "$0/machines.sh"; machines_open "$1"; shift; "$@"'
+    words = [word.machine if isinstance(word, Node) else word for word in words]
     return ['bash', '-c', script, str(ROOT / 'scripts/lib'), RUN_DIRECTORY.name, *map(str, words)]
 
 
@@ -29,9 +34,11 @@ def machines(*words):
 
 class Node:
     def __init__(self, number):
-        self.name = f'm{number}'
-        self.address = f'10.77.0.{10 + number}'
-        self.directory = RUN_DIRECTORY / 'machines' / self.name
+        self.machine = f'm{number}'  # never changes
+        self.name = self.hostname = self.machine
+        self.has_name_flag = False
+        self.address = self.first_address = f'10.77.0.{10 + number}'
+        self.directory = RUN_DIRECTORY / 'machines' / self.machine
         self.data = self.directory / 'disk/var-lib-shoal'
         self.config = self.directory / 'disk/etc-shoal'
         self.log = self.directory / 'log/agent.log'
@@ -42,10 +49,9 @@ class Node:
         self.agent = None  # the process, from start_agent() until it is stopped on purpose
         self.flags = []
         self.log_offset = 0
-        self.data.mkdir(parents=True)
+        self.disk = Disk(self.directory / 'memory', self.data)
         self.config.mkdir()
         (self.config / 'clock-offset').write_bytes(bytes(8))
-        subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={DISK_SIZE},mode=700', 'disk', self.data], check=True)
 
     def __str__(self):
         return self.name
@@ -61,18 +67,19 @@ class Node:
 
     # ---- power
 
-    def _init_pid(self):
+    def init_pid(self):
         return (self.directory / 'pid').read_text().strip()
 
     def is_on(self):
-        return self._init_pid() != ''
+        return self.init_pid() != ''
 
     def power_off(self):
         agent, self.agent = self.agent, None
-        machines('machine_power_off', self)
+        machines('eval', f'machine_power_off {self.machine}; _machine_wait_gone {self.machine}')
         if agent:
             agent.wait()
-        machines('_machine_wait_gone', self)
+        if self.disk.has_failed:
+            self.disk.reconnect()
 
     def kill_agent(self):
         """Begins a power cut at a precise moment, because power_off() takes a while to start."""
@@ -80,25 +87,52 @@ class Node:
 
     def power_on(self):
         machines('machine_power_on', self)
+        if self.hostname != self.machine:
+            self.configure('hostname', self.hostname)
+        if self.address != self.first_address:
+            self.apply_address()
+
+    def apply_address(self):
+        self.configure('sh', '-ec', f'ip -4 address flush dev eth0; ip address add {self.address}/24 dev eth0; '
+                                    'ip route add default via 10.77.0.1')
 
     # ---- commands
 
     def binary(self):
         return f'/opt/shoal/bin/{self.version}/shoal'
 
-    def run(self, *words, timeout_s=90):
-        command = ['nsenter', '-t', self._init_pid(), '--mount', '--net', '--pid', '--uts', '--ipc', '--root', '--wd',
+    def run(self, *words, timeout_s=90, pass_fds=()):
+        command = ['nsenter', '-t', self.init_pid(), '--mount', '--net', '--pid', '--uts', '--ipc', '--root', '--wd',
                    'timeout', '--kill-after=10', str(timeout_s), *map(str, words)]
         done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, errors='replace', env={'PATH': '/usr/sbin:/usr/bin', 'HOME': '/root'})
-        return Result(done.returncode == 0, done.stdout)
+                              text=True, errors='replace', env={'PATH': '/usr/sbin:/usr/bin', 'HOME': '/root'}, pass_fds=pass_fds)
+        return Result(done.returncode == 0, done.stdout, done.returncode == 124)
+
+    def configure(self, *words, **options):
+        """Runs a command of the test itself, which has to succeed."""
+        result = self.run(*words, **options)
+        if not result.ok:
+            raise RuntimeError(f'{words} failed on {self.machine}: {result.output}')
+
+    def get(self, path, timeout_s=5):
+        """Returns a response of the agent's API, or {} after a failure. Polls use this, because it starts no process."""
+        with contextlib.closing(http.client.HTTPConnection('localhost')) as connection:
+            try:
+                connection.sock = socket.socket(socket.AF_UNIX)
+                connection.sock.settimeout(timeout_s)
+                connection.sock.connect(f'/proc/{self.init_pid()}/root/run/shoal/shoal.sock')
+                connection.request('GET', path)
+                response = connection.getresponse()
+                return json.load(response) if response.status == 200 else {}
+            except (OSError, http.client.HTTPException):
+                return {}
 
     def shoal(self, *words, timeout_s=90, quiet=False):
         if not quiet:
             journal.detail(f'{self}# shoal {" ".join(map(str, words))}')
         result = self.run(self.binary(), *words, timeout_s=timeout_s)
         if not quiet:
-            journal.detail(result.output + ('' if result.ok else '(failed)'))
+            journal.detail(result.output + ('' if result.ok else '(timed out)' if result.timed_out else '(failed)'))
         return result
 
     # ---- the agent
@@ -110,9 +144,9 @@ class Node:
             self.log_offset = log.tell()
             self.agent = subprocess.Popen(
                 machines_command('machine_become', self, 'sh', '-c', 'echo $$ >/run/agent.pid; exec "$@"', 'sh',
-                                 self.binary(), 'agent', *self.flags),
+                                 self.binary(), 'agent', *self.flags, *(['--name', self.name] if self.has_name_flag else [])),
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
-        journal.wait(20, lambda: not self.agent_runs() or self.shoal('gossip', 'status', timeout_s=2, quiet=True).ok)
+        journal.wait(20, lambda: not self.agent_runs() or self.get('/shoal/v1/gossip', 2), 0.1)
         return self.agent_runs()
 
     def agent_runs(self):
@@ -135,7 +169,7 @@ class Node:
         self.await_exit('SIGUSR1', SHUTDOWN_S)
 
     def await_exit(self, cause, timeout_s=60):
-        if not journal.wait(timeout_s, lambda: not self.agent_runs()):
+        if not journal.wait(timeout_s, lambda: not self.agent_runs(), 0.1):
             raise journal.Failure(f'the agent of {self} still runs {timeout_s} s after {cause}')
         self._check_exit()
         self.agent = None

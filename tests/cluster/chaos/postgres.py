@@ -26,6 +26,9 @@ class Connection:
         self.input.close()
         self.socket.close()
 
+    def server_pid(self):
+        return struct.unpack('iII', self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+
     def query(self, text):
         """Returns the first column of each row. A statement is committed when this returns."""
         return self._exchange(b'Q', text.encode() + b'\0')

@@ -1,6 +1,7 @@
 """The procedures described in docs/how-to. A fault may be active while one runs."""
 import concurrent.futures
 import datetime
+import re
 import time
 
 import faults
@@ -9,6 +10,7 @@ from cluster import FAILOVER_S, MANIFEST, RECOVERY_S, SHARED
 
 TIMEOUT = ('--timeout', '20s')
 STORAGE, PASSWORD = SHARED / 'storage', ('--password-file', SHARED / 'password')
+RESTORE = ('restore', '--backup', 'latest', '-A', '--storage', STORAGE, *PASSWORD)
 
 
 def _attempt(cluster, node, *words):
@@ -121,7 +123,7 @@ def rejoin(cluster, random):
 def reinstall(cluster, random):
     """Reinstalls a node without `shoal leave`. Its volumes are on a separate disk, unless it certainly has no data."""
     node = cluster.pick(random, cluster.replaceable())
-    keeps_volumes = random.random() < 0.5 or cluster.faults or node.name == cluster.client.node
+    keeps_volumes = random.random() < 0.5 or cluster.faults or node is cluster.client.node
     journal.detail(f'{node} is reinstalled {"and keeps its volumes" if keeps_volumes else "on an empty disk"}')
     node.power_off()
     node.erase(keep=['volumes'] if keeps_volumes else [])
@@ -179,6 +181,18 @@ def back_up_offsite(cluster, random):
         cluster.has_offsite_backup = True
 
 
+def _end_cluster(cluster, keep=None):
+    """Powers off and erases all nodes, except for the volumes of one."""
+    for node in cluster.nodes:
+        if node.member:
+            node.power_off()
+        node.erase(keep=['volumes'] if node is keep else [])
+        node.member = node.synchronized = False
+    cluster.backup, cluster.has_offsite_backup, cluster.votes_lost = None, False, False
+    cluster.status_oracle.has_database = False
+    cluster.copies.forget_epochs()
+
+
 def restore_offsite(cluster, random):
     """Destroys every node, and restores the off-site backup onto a new cluster."""
     shown = cluster.copies.read(random.choice(cluster.healthy()))
@@ -186,24 +200,34 @@ def restore_offsite(cluster, random):
         return
     journal.detail(f'all nodes are destroyed; the backup was shown as of {shown["lastBackupTime"]}')
     first, *others = members = random.sample(cluster.members(), len(cluster.members()))
-    for node in cluster.nodes:
-        if node.member:
-            node.power_off()
-        node.erase()
-        node.member = node.synchronized = False
-    cluster.backup, cluster.has_offsite_backup, cluster.votes_lost = None, False, False
-    cluster.status_oracle.has_database = False
-    cluster.copies.begin_restore(datetime.datetime.fromisoformat(shown['lastBackupTime']).timestamp())
+    _end_cluster(cluster)
+    cluster.copies.restored_at = datetime.datetime.fromisoformat(shown['lastBackupTime']).timestamp() - cluster.clock_offset_s
     for node in members:
         node.power_on()
     cluster.found(first)
     first.synchronized = True
     for node in others:
         cluster.join(node)
-    cluster.must('restore', '--backup', 'latest', '-A', '--storage', STORAGE, *PASSWORD, via=first)
+    cluster.must(*RESTORE, via=first)
     cluster.status_oracle.has_database = True
     for node in members:
         cluster.load_image(node)
+
+
+def restore_beside_volume(cluster, random):
+    """A single node loses its state, and gets its objects from the off-site backup. Its volume has newer rows."""
+    back_up_offsite(cluster, random)
+    cluster.recover()  # One more row.
+    node = cluster.client.node
+    cluster.copies.forbid_loss('a restore beside a newer volume')
+    _end_cluster(cluster, keep=node)
+    node.power_on()
+    cluster.found(node)
+    result = node.shoal(*RESTORE)
+    if advice := re.search(r'`shoal (volume adopt [^`]*)`', result.output):
+        cluster.must(*advice[1].split())
+    cluster.status_oracle.has_database = True
+    cluster.load_image(node)
 
 
 def replicate(cluster, random):
@@ -215,7 +239,7 @@ def replicate(cluster, random):
 
 def fail_over(cluster, random):
     """A fault like those of faults.py: the database's node stays off or cut off until a replica has taken over."""
-    source = next(node for node in cluster.nodes if node.name == cluster.client.node)
+    source = cluster.client.node
     via = random.choice([node for node in cluster.running() if node is not source])
     is_automatic = cluster.copies.read(via).get('replication', {}).get('failover') == 'automatic'
     fail = faults.partition if is_automatic and random.random() < 0.5 else faults.power_cut
@@ -223,13 +247,13 @@ def fail_over(cluster, random):
     next(fault)
     if not is_automatic:  # The command may refuse, for example if the node was the only voter.
         journal.wait(10, lambda: via.shoal('volume', 'failover', 'data', '--node-is-off', '--yes', timeout_s=20).ok, 2)
-    journal.wait(FAILOVER_S if is_automatic else 5, lambda: cluster.client.node != source.name)
+    journal.wait(FAILOVER_S if is_automatic else 5, lambda: cluster.client.node is not source)
     yield
     next(fault, None)
 
 
 def _move_target(cluster, random):
-    return random.choice([node for node in cluster.members() if node.name != cluster.client.node])
+    return random.choice([node for node in cluster.members() if node is not cluster.client.node])
 
 
 def move(cluster, random):
@@ -239,7 +263,7 @@ def move(cluster, random):
 def interrupted_move(cluster, random):
     """A fault like those of faults.py: the source, the target or the operator's node loses power during a move."""
     target, via = _move_target(cluster, random), random.choice(cluster.running())
-    source = next(node for node in cluster.nodes if node.name == cluster.client.node)
+    source = cluster.client.node
     cut = faults.power_cut(cluster, random, [random.choice((source, target, via))])
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(via.shoal, 'volume', 'move', 'data', target, *TIMEOUT, timeout_s=30)

@@ -16,22 +16,8 @@ import status
 from cluster import RECOVERY_S, SHARED
 from procedures import PASSWORD, STORAGE
 
-WAIT_S = 180  # Enough for a whole copy of the volume on a busy machine.
 POLL_S = 0.005
 REFRESH_VICTIMS = (['replica'], ['source'], ['replica', 'source'])
-
-
-def _expect(what, condition, seconds=WAIT_S):
-    if not journal.wait(seconds, condition):
-        raise journal.Failure(f'not within {seconds} s: {what}')
-
-
-def _named(cluster, name):
-    return next(node for node in cluster.nodes if node.name == name)
-
-
-def _source(cluster):
-    return _named(cluster, cluster.client.node)
 
 
 @contextlib.contextmanager
@@ -44,15 +30,14 @@ def _during(fault):
 def _await_change(what, observe):
     """Returns as soon as possible after `observe` returns something else."""
     before = observe()
-    if not journal.wait(WAIT_S, lambda: observe() != before, interval_max_s=POLL_S):
-        raise journal.Failure(f'not within {WAIT_S} s: {what}')
+    journal.expect(what, lambda: observe() != before, interval_max_s=POLL_S)
 
 
 # ---- replicas
 
 
 def _replicas(cluster):
-    return cluster.copies.read(_source(cluster)).get('replication', {}).get('replicas', [])
+    return cluster.copies.read(cluster.client.node).get('replication', {}).get('replicas', [])
 
 
 def _await_fresh_replica(cluster):
@@ -62,29 +47,29 @@ def _await_fresh_replica(cluster):
     def has_fresh():
         fresh.extend(replica['node'] for replica in _replicas(cluster) if replica.get('instantMs', 0) > since_ms)
         return fresh
-    _expect('a replica is refreshed', has_fresh)
-    return _named(cluster, fresh[0])
+    journal.expect('a replica is refreshed', has_fresh)
+    return cluster.named(fresh[0])
 
 
-def _replicate(cluster):
+def replicate(cluster):
     cluster.must('annotate', '--overwrite', 'pvc', 'data', 'shoal.dev/replicas=1', 'shoal.dev/replication-interval=5s')
     return _await_fresh_replica(cluster)
 
 
-def _promote(cluster, holder):
+def promote(cluster, holder):
     """Fails over to the node, so that the client checks the rows in its replica. The source must be off."""
     words = ('volume', 'failover', 'data', '--node-is-off', '--yes')
     off_at = time.monotonic()
-    _expect('a replica takes over', lambda: cluster.client.last_write_at > off_at or holder.shoal(*words, timeout_s=20).ok)
-    _expect('the new server accepts writes', lambda: cluster.client.last_write_at > off_at)
+    journal.expect('a replica takes over', lambda: cluster.client.last_write_at > off_at or holder.shoal(*words, timeout_s=20).ok)
+    journal.expect('the new server accepts writes', lambda: cluster.client.last_write_at > off_at)
 
 
 def full_replica_disk(cluster, random):
     """The database keeps running, status says why the replica is behind, and a replica catches up afterward."""
-    holder = _replicate(cluster)
+    holder = replicate(cluster)
     with _during(faults.full_disk(cluster, random, holder)):
         filled_at = time.monotonic()
-        _expect(f'status reports {holder}', lambda: holder.name in status.problems(_source(cluster).shoal('status', quiet=True).output))
+        journal.expect(f'status reports {holder}', lambda: holder.name in status.problems(cluster.client.node.shoal('status', quiet=True).output))
         journal.pause(random.uniform(5, 15))
         if cluster.client.last_write_at < time.monotonic() - status.DETECTION_S or cluster.client.last_write_at < filled_at:
             raise journal.Failure(f'the full disk of {holder} has stopped the database')
@@ -100,7 +85,7 @@ def _replica_activity(holder):
 
 def interrupted_refresh(cluster, random, victims=None):
     """The source, the replica's node or both lose power while a delta arrives. The replica must stay usable."""
-    source, holder = _source(cluster), _replicate(cluster)
+    source, holder = cluster.client.node, replicate(cluster)
     victims = [{'source': source, 'replica': holder}[name] for name in
                victims or random.choice(REFRESH_VICTIMS)]
     _await_change('a refresh begins', lambda: _replica_activity(holder))
@@ -113,7 +98,7 @@ def interrupted_refresh(cluster, random, victims=None):
                 pass
         # The source may be needed for a majority.
         if source in victims and holder.shoal('lease', 'list', timeout_s=15, quiet=True).ok:
-            _promote(cluster, holder)
+            promote(cluster, holder)
     cluster.recover()
     _await_fresh_replica(cluster)
 
@@ -146,15 +131,15 @@ def _digests(directory):
 
 
 def _newest_backup(cluster):
-    result = _source(cluster).shoal('backup', 'list', 'pvc/data', '-o', 'json', quiet=True)
-    own = _source(cluster).shoal('get', 'pvc', 'data', '-o', 'jsonpath={.status.shoal.lastBackupTime}', quiet=True).output
+    result = cluster.client.node.shoal('backup', 'list', 'pvc/data', '-o', 'json', quiet=True)
+    own = cluster.client.node.shoal('get', 'pvc', 'data', '-o', 'jsonpath={.status.shoal.lastBackupTime}', quiet=True).output
     return [backup for backup in json.loads(result.output) if backup['time'] == own.strip()][-1]
 
 
 def _expect_same_as_restic(cluster, repository, backup, claim):
     """Compares the files of a restored PVC with what restic restores."""
-    shown = json.loads(_source(cluster).shoal('get', 'pvc', claim, '-o', 'json', quiet=True).output)
-    restored = _digests(_named(cluster, shown['status']['shoal']['node']).data / 'volumes' / shown['spec']['volumeName'] / 'data')
+    shown = json.loads(cluster.client.node.shoal('get', 'pvc', claim, '-o', 'json', quiet=True).output)
+    restored = _digests(cluster.named(shown['status']['shoal']['node']).data / 'volumes' / shown['spec']['volumeName'] / 'data')
     target = SHARED / 'restic'
     if not _restic(repository, 'restore', '--no-lock', backup['id'], '--target', target) or not restored or \
             restored != _digests(target / 'data'):
@@ -185,7 +170,7 @@ def interrupted_restore(cluster, random):
     claim = f'copy-{random.getrandbits(16):04x}'
     words = ('restore', '--backup', 'latest', 'pvc/data', '--snapshot', backup['id'], '--as', claim, '--node', target)
     _cut_during(cluster, random, random.choice((target, target, via)), via, words, lambda: _incoming(target))
-    _expect('the restore completes', lambda: (result := via.shoal(*words)).ok or 'it has a volume' in result.output, RECOVERY_S)
+    journal.expect('the restore completes', lambda: (result := via.shoal(*words)).ok or 'it has a volume' in result.output, RECOVERY_S)
     _expect_same_as_restic(cluster, repository, backup, claim)
     cluster.must('delete', 'pvc', claim)
 
@@ -193,7 +178,7 @@ def interrupted_restore(cluster, random):
 def interrupted_rollback(cluster, random, phase=None):
     """The volume's node loses power while the volume is set back to a backup. It has either all rows or the backup's."""
     _back_up(cluster, random)
-    backup, source = _newest_backup(cluster), _source(cluster)
+    backup, source = _newest_backup(cluster), cluster.client.node
     words = ('volume', 'restore', 'data', '--backup', backup['id'], '--replace', '--timeout', '60s')
     volume = source.shoal('get', 'pvc', 'data', '-o', 'jsonpath={.spec.volumeName}', quiet=True).output.strip()
     pid_file = next((source.data / 'volumes' / volume / 'data').rglob('postmaster.pid'))
@@ -204,7 +189,7 @@ def interrupted_rollback(cluster, random, phase=None):
     cluster.copies.restored_at, forfeited_count = backed_up_at, cluster.client.forfeited_count
     cluster.must(*words)
     cluster.recover()
-    cluster.copies.read(_source(cluster))
+    cluster.copies.read(cluster.client.node)
     cluster.copies.promoted.clear()  # The new epochs were no failovers.
     if cluster.client.forfeited_count == forfeited_count:
         raise journal.Failure('the volume still has the rows from after the backup')
@@ -215,15 +200,15 @@ def prune_during_backup(cluster, random, pruner=None):
     repository = _back_up(cluster, random)
     # restic does not have the nodes' clocks, so each would take the other's locks for stale.
     pruner = pruner or ('restic' if cluster.clock_offset_s == 0 and random.random() < 0.5 else 'partition')
-    alone = random.choice([node for node in cluster.healthy() if node is not _source(cluster)])
+    alone = random.choice([node for node in cluster.healthy() if node is not cluster.client.node])
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor() as pool:
         if pruner == 'partition':  # Each side then backs up the objects into the same repository, and prunes it.
             stack.enter_context(_during(faults.partition(cluster, random, [alone])))
-            _expect(f'{alone} is alone', lambda: alone.shoal('get', 'nodes', quiet=True).output.count(' Ready') == 1)
+            journal.expect(f'{alone} is alone', lambda: alone.shoal('get', 'nodes', quiet=True).output.count(' Ready') == 1)
         for number in range(4):
-            for node in (_source(cluster), alone):
+            for node in (cluster.client.node, alone):
                 node.shoal('annotate', '--overwrite', 'service', 'db', f'round={node}-{random.getrandbits(32)}', timeout_s=10, quiet=True)
-            runs = [pool.submit(node.shoal, 'backup', 'run') for node in (_source(cluster), alone)[:1 + (pruner == 'partition')]]
+            runs = [pool.submit(node.shoal, 'backup', 'run') for node in (cluster.client.node, alone)[:1 + (pruner == 'partition')]]
             while pruner == 'restic' and not runs[0].done():
                 time.sleep(random.uniform(0, 0.5))
                 _restic(repository, 'forget', '--keep-last', '1', '--group-by', '', '--prune', '--max-unused', '0')
@@ -255,11 +240,11 @@ def _damage(repository, random, damage):
 
 def damaged_repository(cluster, random, damage=None):
     """Shoal reports the damage, the next backup is complete, and the damaged ones expire."""
-    repository, node = _back_up(cluster, random), _source(cluster)
+    repository, node = _back_up(cluster, random), cluster.client.node
     _damage(repository, random, damage or random.choice(DAMAGES))
     if node.shoal('backup', 'verify').ok:
         raise journal.Failure('the verification found no damage')
-    _expect('status reports the damage', lambda: 'is damaged' in node.shoal('status', quiet=True).output, RECOVERY_S)
+    journal.expect('status reports the damage', lambda: 'is damaged' in node.shoal('status', quiet=True).output, RECOVERY_S)
     node.shoal('backup', 'run')
     claim, backup = f'copy-{random.getrandbits(16):04x}', _newest_backup(cluster)
     cluster.must('restore', '--backup', 'latest', 'pvc/data', '--snapshot', backup['id'], '--as', claim)
