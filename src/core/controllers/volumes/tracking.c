@@ -151,7 +151,7 @@ static void load(const struct reconcile_context *ctx, struct tracked_volume *vol
     const struct store *store = ctx->view->store;
     struct model_binding *binding = &volume->claim.binding, published;
     const struct store_object *pvc = store_object(store, volume->claim.key);
-    if (volume->tracked_boot_ms == 0 || ctx->view->lacks_majority || ctx->view->may_lose)
+    if (volume->tracked_boot_ms == 0 || ctx->view->may_lose)
         volume->replica.outage_boot_ms = ctx->view->now.boot_ms;
     if (volume->tracked_boot_ms == 0)
         volume->tracked_boot_ms = ctx->view->now.boot_ms;
