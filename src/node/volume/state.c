@@ -117,6 +117,7 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
                                     const struct volume_facts *facts)
 {
     note_policy(manifest, facts);
+    manifest->released = !facts->pvc.exists && (manifest->released || facts->pvc.deleted);
     if (!facts->pvc.exists)
         return manifest->pvc[0] != '\0' ? assess_deleted(manifest, facts)
                                         : orphaned("it has no manifest");
@@ -156,7 +157,7 @@ bool volume_may_demote(const struct volume_manifest *manifest, const struct volu
 
 bool volume_has_lost_pvc(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
-    return !facts->pvc.exists && !facts->pvc.deleted && facts->pv.version == 0 && !manifest->stale;
+    return !facts->pvc.exists && !manifest->released && !manifest->stale;
 }
 
 const char *volume_state_name(enum volume_state state)

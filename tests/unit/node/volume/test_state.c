@@ -214,10 +214,13 @@ END_TEST
 
 START_TEST(a_pvc_is_lost_only_if_nobody_deleted_it)
 {
-    const struct volume_facts known = {.pvc = {.exists = _i == 1, .deleted = _i == 2},
-                                       .pv.version = _i == 3};
-    ck_assert(volume_has_lost_pvc(&(struct volume_manifest){.stale = _i == 4}, &known) ==
-              (_i == 0));
+    struct volume_facts known = {.pvc = {.exists = _i == 1, .deleted = _i == 2},
+                                 .pv.version = _i == 3};
+    struct volume_manifest about = {.stale = _i == 4};
+    (void)volume_assess(&about, &known);
+    known.pvc.deleted = false; /* The tombstone expires. */
+    (void)volume_assess(&about, &known);
+    ck_assert(volume_has_lost_pvc(&about, &known) == (_i == 0 || _i == 3));
 }
 END_TEST
 

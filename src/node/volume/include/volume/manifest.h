@@ -36,6 +36,7 @@ struct volume_manifest {
     /* This copy is outdated, because the PVC has since used other data. Only an administrator can
      * bind or delete it. */
     bool stale;
+    bool released; /* Someone has deleted the PVC. This outlasts its tombstone. */
     /* If the volume was created for the temporary PVC of a restore, the UID of the PVC that is
      * restored. Such a volume is deleted with its PVC, even if it was never bound. */
     char restore_of[40];
