@@ -8,6 +8,9 @@
 #include "base/memory.h"
 #include "register_internal.h"
 
+/* Resets on two nodes must end in different epochs, or neither would supersede the other. */
+#define RESET_SPREAD_EPOCHS 1024
+
 bool roster_is_durable(const struct registers *registers)
 {
     return registers->roster.epoch != 0 &&
@@ -118,10 +121,10 @@ void roster_reset(struct registers *registers)
         roster_bootstrap(registers);
         return;
     }
-    if (roster.epoch + ROSTER_RESET_EPOCHS > ROSTER_EPOCH_MAX)
+    roster.epoch += ROSTER_RESET_EPOCHS + registers->config.node % RESET_SPREAD_EPOCHS;
+    if (roster.epoch > ROSTER_EPOCH_MAX)
         return;
     roster.resets++;
-    roster.epoch += ROSTER_RESET_EPOCHS;
     roster.voters[0] = registers->config.node;
     roster.voters_count = 1;
     roster.next_count = 0;

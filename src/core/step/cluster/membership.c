@@ -5,6 +5,7 @@
 #include "base/memory_auto.h"
 #include "core_internal.h"
 #include "placement/eligibility.h"
+#include "registers/roster_reset.h"
 #include "writes/commits.h"
 
 /* The size of a digest without buckets, which has two fields. */
@@ -129,6 +130,8 @@ static void member_changed(struct core *core, const struct member_output_item *i
     if (!member_find(core->members, item->node, &view))
         return;
     review_vote(core, view.record);
+    if (item->status_new == MEMBER_ALIVE && item->status_old != MEMBER_ALIVE)
+        roster_reset_announce(core, item->node);
     if (item->status_new == MEMBER_LEFT)
         set_stale(core, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&

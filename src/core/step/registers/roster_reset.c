@@ -60,15 +60,16 @@ static bool needs_confirmation(const struct core *core, struct bytes off, struct
            2 * register_quorum_count(absent & quorum.voters_mask) > roster->voters_count;
 }
 
-/* They may also be behind a partition that this node has yet to notice. */
-static bool are_other_voters_a_majority(const struct core *core)
+/* The others may also be behind a partition that this node has noticed only in part. A node that is
+ * the only voter takes nothing from anyone. */
+static bool are_most_voters_running(const struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
     size_t count = 0;
     for (size_t i = 0; i < roster->voters_count; i++) {
         struct member_view view;
-        count += member_find(core->members, roster->voters[i], &view) && !view.self &&
-                 view.status == MEMBER_ALIVE;
+        count += member_find(core->members, roster->voters[i], &view) &&
+                 (!view.self || roster->voters_count > 1) && view.status == MEMBER_ALIVE;
     }
     return 2 * count > roster->voters_count;
 }
@@ -76,9 +77,10 @@ static bool are_other_voters_a_majority(const struct core *core)
 bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf *why)
 {
     buf_auto_t names = BUF_INIT;
-    if (are_other_voters_a_majority(core)) {
+    if (are_most_voters_running(core)) {
         buf_append_text(why, "most voters are running, and a reset would discard their leases. If "
-                             "they have just failed, try again when `shoal status` shows that");
+                             "they have just failed, try again when `shoal status` shows that. "
+                             "Power off a voter that runs but does not work");
         return false;
     }
     if (!needs_confirmation(core, off, &names))
@@ -101,6 +103,17 @@ void roster_reset_advise(const struct core *core, struct buf *message)
                ". If the missing voters are off for good, take over with "
                "`shoal lease reset --voters-are-lost%s%s`",
                has_names ? " --off-for-good=" : "", has_names ? buf_text(&names) : "");
+}
+
+void roster_reset_announce(struct core *core, uint64_t node)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    if (roster->resets == 0 || !register_roster_is_voter(roster, core->node))
+        return;
+    const struct wire_roster wire = register_roster_to_wire(roster);
+    buf_auto_t payload = BUF_INIT;
+    wire_put_roster(&payload, &wire);
+    send_to_node(core, node, bytes_of_buf(&payload));
 }
 
 int core_require_majority(const struct core *core, struct error *error)

@@ -283,10 +283,49 @@ START_TEST(a_reset_demands_the_names_of_a_majority_that_could_return)
 }
 END_TEST
 
+/* With three nodes, the other two are a majority, and this one has noticed only half of that. */
 START_TEST(a_running_voter_is_not_taken_over)
 {
-    start(2);
+    start((size_t)_i);
+    if (_i == 3) {
+        cluster_kill(&c, 2);
+        cluster_run(&c, 20000);
+        cluster_cut(&c, 1, 0, true);
+        cluster_cut(&c, 1, 2, true);
+        cluster_start(&c, 2);
+    }
     ck_assert_int_eq(reset_voters(1, "")->code, ERROR_CONFLICT);
+}
+END_TEST
+
+START_TEST(only_one_of_two_takeovers_remains)
+{
+    start(3);
+    cluster_kill(&c, 2);
+    cluster_cut(&c, 0, 1, true);
+    cluster_run(&c, 20000);
+    ck_assert_int_eq(reset_voters(0, "p1,p2")->code, ERROR_NONE);
+    ck_assert_int_eq(reset_voters(1, "p0,p2")->code, ERROR_NONE);
+    cluster_cut(&c, 0, 1, false);
+    cluster_run(&c, 60000);
+    ck_assert_int_eq(create_register(0), ERROR_NONE);
+    ck_assert_int_eq(create_register(1), ERROR_CONFLICT);
+}
+END_TEST
+
+/* The node that was taken over must learn that on first contact, before it decides anything. */
+START_TEST(an_old_voter_yields_as_soon_as_it_is_in_contact)
+{
+    start(2);
+    cluster_cut(&c, 0, 1, true);
+    cluster_run(&c, 20000);
+    ck_assert_int_eq(reset_voters(1, "p0")->code, ERROR_NONE);
+    ck_assert_int_eq(create_register(1), ERROR_NONE);
+    cluster_run(&c, 60000 + 7000 * (uint64_t)_i);
+    cluster_cut(&c, 0, 1, false);
+    (void)cluster_agree(&c, 60000);
+    cluster_run(&c, 10);
+    ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
 }
 END_TEST
 
@@ -342,6 +381,26 @@ START_TEST(a_cordon_moves_the_vote_only_to_a_fit_node)
 }
 END_TEST
 
+/* The registers are copied one second after the voters have begun to change. */
+START_TEST(a_handover_survives_a_partition)
+{
+    struct core_voter voters[CORE_VOTERS_MAX];
+    start(2);
+    ck_assert_int_eq(create_register(0), ERROR_NONE);
+    set_metadata(0, true, false);
+    while (core_voters(c.peers[0].core, voters) == 1)
+        cluster_run(&c, 1);
+    cluster_run(&c, _i == 0 ? 0 : 998 + 2 * (uint64_t)_i);
+    cluster_cut(&c, 0, 1, true);
+    cluster_run(&c, 20000);
+    cluster_cut(&c, 0, 1, false);
+    cluster_run(&c, 30000);
+    ck_assert(core_is_voter(c.peers[0].core) != core_is_voter(c.peers[1].core));
+    ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
+    ck_assert_int_eq(create_register(1), ERROR_CONFLICT);
+}
+END_TEST
+
 START_TEST(a_dead_node_does_not_reduce_the_voters)
 {
     struct core_voter voters[CORE_VOTERS_MAX];
@@ -378,7 +437,10 @@ int main(void)
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
     tcase_add_loop_test(tcase, no_departure_loses_registers, 0, 3);
-    tcase_add_test(tcase, a_running_voter_is_not_taken_over);
+    tcase_add_loop_test(tcase, a_running_voter_is_not_taken_over, 2, 4);
+    tcase_add_test(tcase, only_one_of_two_takeovers_remains);
+    tcase_add_loop_test(tcase, an_old_voter_yields_as_soon_as_it_is_in_contact, 0, 3);
+    tcase_add_loop_test(tcase, a_handover_survives_a_partition, 0, 12);
     tcase_add_loop_test(tcase, a_shutdown_hands_over_the_vote, 0, 2);
     tcase_add_loop_test(tcase, a_cordon_moves_the_vote_only_to_a_fit_node, 0, 3);
     tcase_add_test(tcase, a_dead_node_does_not_reduce_the_voters);
