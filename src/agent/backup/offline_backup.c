@@ -263,6 +263,12 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
 
 /* ---- Repairing a node's state (docs/adr/0268) */
 
+/* Tells a repaired node from one that has only received part of its first state. */
+#define REPAIRED_MARK "1"
+#define LOSS_EFFECTS                                                                               \
+    "A lost ban, policy, quota, webhook or namespace label no longer restricts anyone, a Job may " \
+    "run again, and a StatefulSet may replace a lost PVC with an empty one"
+
 struct repair {
     struct disk *disk;
     struct disk_batch *changes;
@@ -290,9 +296,15 @@ static int write_repaired(struct disk *disk, const char *directory, bool is_new,
 {
     struct repair repair = {disk, disk_batch_new()};
     const uint32_t emptied = is_new ? omit_identity(repair.changes).tables_emptied : 0;
+    const struct bytes roster_key = bytes_of_string("r");
+    buf_auto_t roster = BUF_INIT;
     if (rejoins)
         disk_batch_put(repair.changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY),
-                       bytes_of_string("1"));
+                       bytes_of_string(REPAIRED_MARK));
+    /* The roster holds no vote. Without it, the node would accept all writes, and could found a
+     * second one. */
+    if (rejoins && disk_get(disk, DISK_REGISTERS, roster_key, &roster, &ERROR_INIT) == 0)
+        disk_batch_put(repair.changes, DISK_REGISTERS, roster_key, bytes_of_buf(&roster));
     int result = disk_each(disk, DISK_HISTORY, drop_history_of_lost, &repair, error);
     if (result == 0)
         result = disk_repair(disk, directory, emptied, repair.changes, error);
@@ -313,24 +325,50 @@ static int repair_salvaged(struct disk *disk, const char *directory, bool accept
         buf_printf(report, "These records are lost, and their names may be damaged too:%s\n",
                    buf_text(&lines));
     if (lost != 0 && !rejoins && !accepts_loss)
-        return error_set(error, ERROR_CONFLICT,
-                         "nothing was changed, because no other node has these records. A lost "
-                         "ban, policy, quota, webhook or namespace label no longer restricts "
-                         "anyone, a Job may run again, and a StatefulSet may replace a lost PVC "
-                         "with an empty one. To continue without them, add --accept-loss");
+        return error_set(
+            error, ERROR_CONFLICT,
+            "nothing was changed, because no other node has these records. " LOSS_EFFECTS
+            ". To continue without them, add --accept-loss");
     if ((lost != 0 && volume_distrust_records(directory, error) < 0) ||
         write_repaired(disk, directory, is_new, rejoins, error) < 0)
         return -1;
     buf_append_text(report, "Repaired the state, and kept the old file beside it.\n");
+    if (rejoins)
+        buf_append_text(
+            report,
+            "A lost ban or revocation has no effect here until a node that has it responds.\n");
     if (is_new)
         buf_append_text(report, "This node gets a new identity, which restarts its pods. If its "
                                 "vote was needed, run `shoal lease reset --voters-are-lost`.\n");
-    buf_append_text(report,
-                    lost == 0 ? "No record was lost. Start the agent.\n"
-                    : rejoins ? "Start the agent. It gets the lost objects from the other nodes.\n"
-                              : "Start the agent and apply the lost objects again. With "
-                                "--safe-mode, no pod starts or stops in the meantime.\n");
+    buf_append_text(
+        report,
+        lost == 0 ? "No record was lost. Start the agent.\n"
+        : rejoins ? "Start the agent. It gets the lost objects from the other nodes.\n"
+                    "If they are all damaged or gone, run this command again with --accept-loss.\n"
+                  : "Start the agent and apply the lost objects again. With "
+                    "--safe-mode, no pod starts or stops in the meantime.\n");
     return 0;
+}
+
+static bool awaits_lost_records(struct disk *disk)
+{
+    buf_auto_t mark = BUF_INIT;
+    (void)disk_get(disk, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY), &mark, &ERROR_INIT);
+    return strcmp(buf_text(&mark), REPAIRED_MARK) == 0;
+}
+
+/* No peer will ever respond if they are all gone, or are waiting themselves. */
+static int stop_waiting(struct disk *disk, const char *directory, struct buf *report,
+                        struct error *error)
+{
+    struct disk_batch *changes = disk_batch_new();
+    disk_batch_delete(changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY));
+    const int result = disk_repair(disk, directory, 0, changes, error);
+    disk_batch_free(changes);
+    if (result == 0)
+        buf_append_text(report, "This node no longer waits for its lost records. " LOSS_EFFECTS
+                                ".\nStart the agent, and follow `shoal status`.\n");
+    return result;
 }
 
 int repair_offline(const char *data_dir, bool accepts_loss, struct buf *ret_report,
@@ -349,6 +387,8 @@ int repair_offline(const char *data_dir, bool accepts_loss, struct buf *ret_repo
                          path);
     if (result == 0 && disk_needs_repair(disk))
         result = repair_salvaged(disk, directory, accepts_loss, ret_report, error);
+    else if (result == 0 && accepts_loss && awaits_lost_records(disk))
+        result = stop_waiting(disk, directory, ret_report, error);
     else if (result == 0)
         buf_printf(ret_report, "%s is not damaged.\n", path);
     disk_close(disk);

@@ -85,7 +85,9 @@ static const struct {
                        "their memory requests and limits. Otherwise add memory to {name}."},
     {"NamespaceIsolated", fix_policies},
     {"NotSynchronized",
-     "Follow the message, and check that {name} reaches its peers with `shoal net check`."},
+     "Follow the message, and check that {name} reaches its peers with `shoal net check`. "
+     "If all remaining nodes were repaired, stop one agent and run `shoal admin state repair "
+     "--accept-loss` there."},
     {"ObjectLimitTooLow", "Raise --max-objects on the node in the message, or delete objects."},
     {"ObjectsSetAside", fix_set_aside},
     {"OrphanedVolumes",

@@ -151,11 +151,30 @@ START_TEST(a_saved_copy_remembers_its_losses)
 }
 END_TEST
 
+START_TEST(only_the_administrator_ends_the_wait_for_peers)
+{
+    write_file("peers", "id\n10.0.0.2\n", 12);
+    add(DISK_REGISTERS, "r", "");
+    create_damaged(&records[1], IN_VALUE);
+    const char *roster = records[--records_count].value;
+    ck_assert_int_eq(repair(true, "again with --accept-loss"), 0);
+    ck_assert_int_eq(repair(false, "is not damaged"), 0);
+    ck_assert_int_eq(repair(true, "no longer waits"), 0);
+    struct disk *disk = fixture_open();
+    ck_assert(has(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, NULL));
+    ck_assert(has(disk, DISK_REGISTERS, "r", roster) && disk_count(disk, DISK_REGISTERS) == 1);
+    commit_one(disk, DISK_META, CORE_UNSYNCHRONIZED_KEY, "\1"); /* As during a first join. */
+    disk_close(disk);
+    ck_assert_int_eq(repair(true, "is not damaged"), 0);
+}
+END_TEST
+
 int main(void)
 {
     TCase *cases = tcase_create("repair");
     list_records();
     tcase_add_loop_test(cases, no_record_is_skipped_silently, 0, 2 * records_count);
     tcase_add_test(cases, a_saved_copy_remembers_its_losses);
+    tcase_add_test(cases, only_the_administrator_ends_the_wait_for_peers);
     return fixture_run(cases, "agent/state_repair");
 }
