@@ -97,6 +97,8 @@ case_both_sides_of_a_partition_work_and_become_one() {
     expect_fail 1 machine_exec m1 shoal node remove m5
     expect_fail 1 machine_exec m1 shoal node unban m5
     expect_match "a write that has no coordinator" "majority of the voters" "$output"
+    expect_fail 1 machine_exec m1 shoal image rm shoal.example/any:1
+    expect_match "the removal of an image" "majority of the voters" "$output"
     # Neither of these could be undone if it lost.
     expect_fail 1 eval 'held_config_map "" | machine_exec m1 shoal apply -f -'
     expect_match "the last finalizer" "majority of the voters" "$output"

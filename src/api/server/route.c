@@ -484,15 +484,16 @@ static bool demands_table(const struct api_request *request)
     return true;
 }
 
-/* These routes store settings and credentials without a coordinator, so that a revocation on any
- * node prevails (docs/adr/0269). Apart from revocations, they need a majority like other writes. */
+/* These routes store settings, credentials and image names without a coordinator, so that a
+ * revocation on any node prevails (docs/adr/0269). Apart from revocations, they need a majority
+ * like other writes. */
 static void serve_route(struct api_request *request)
 {
     static void (*const writers[])(struct api_request *) = {
         bans_delete,       credentials_add_token,  credentials_create,   credentials_restore,
         entry_defer_node,  entry_restore_provider, entry_restore_record, offsite_disable,
         oidc_put,          quarantines_release,    receivers_delete,     receivers_put,
-        receivers_restore, set_aside_restore};
+        receivers_restore, set_aside_restore,      images_remove,        offsite_request_verify};
     struct error error = ERROR_INIT;
     bool writes = request->route->handle == offsite_start_operation &&
                   strcmp(request->name, "configure") == 0;
