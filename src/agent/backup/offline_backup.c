@@ -267,7 +267,7 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
 #define REPAIRED_MARK "1"
 #define LOSS_EFFECTS                                                                               \
     "A lost ban, policy, quota, webhook or namespace label no longer restricts anyone, a Job may " \
-    "run again, and a StatefulSet may replace a lost PVC with an empty one"
+    "run again, and the volume of a lost PVC must be adopted"
 
 struct repair {
     struct disk *disk;

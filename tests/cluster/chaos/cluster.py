@@ -163,7 +163,7 @@ class Cluster:
                 if adoption[2] != self.client.node.name:
                     raise journal.Failure(f'status advises the volume on {adoption[2]}, but the newest is on {self.client.node}')
                 self.advised_adoptions_count += node.shoal(*adoption[1].split()).ok
-            elif adoption := re.search(r'earlier PVC of this name; run `shoal (volume adopt [^`]*)`', advice):
+            elif adoption := re.search(r'earlier PVC of this name; run .shoal (volume adopt [-\w ]*)', advice):
                 journal.detail(f'Shoal advises:\n{advice}')
                 node.shoal(*adoption[1].split())
             elif re.search(r'back-off \d\d+ s: \d+ nodes died in a row', advice):
