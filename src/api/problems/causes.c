@@ -61,6 +61,7 @@ static const struct cause_rule status_rules[] = {
     {"Completed", NULL, NULL, HINT_COMPLETES},
     {"Error", NULL, NULL, HINT_EXITS},
     {"CrashLoopBackOff", NULL, NULL, HINT_EXITS},
+    {"ContainerCreating", NULL, "an earlier PVC of this name", HINT_NEWER_VOLUME},
     {"ContainerCreating", NULL, NULL, HINT_POD_STARTING},
     {"PodInitializing", NULL, NULL, HINT_POD_STARTING},
     {NULL, NULL, NULL, HINT_POD_UNKNOWN},
