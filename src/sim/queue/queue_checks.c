@@ -112,8 +112,7 @@ static void note_assignment(struct sim *sim, const struct sim_node *node,
     const char *uid = (const char *)pod->pod_uid;
     if (workload == NULL)
         return;
-    queue->changed_ms = sim->now_ms;
-    workload->changed_ms[node->index] = node_time_ms(sim, node);
+    queue->changed_ms = workload->changed_ms[node->index] = sim->now_ms;
     if (pod->node != node->node_id ||
         json_object_getn(queue->assigned, uid, sizeof(pod->pod_uid)) != NULL)
         return;

@@ -67,7 +67,7 @@ void queued_note_object(struct sim *sim, const struct sim_node *node, struct byt
     for (uint32_t i = 0; i < sim->queue->count; i++) {
         struct queued *workload = &sim->queue->all[i];
         if (bytes_equal_string(key, workload->key) && read_object(sim, node->core, workload))
-            workload->changed_ms[node->index] = node_time_ms(sim, node);
+            workload->changed_ms[node->index] = sim->now_ms;
     }
 }
 
