@@ -215,6 +215,8 @@ static void take_outcomes(const struct queue_pass *pass)
             place_account_outcome(workload->account, vacancy->entry);
         const bool has_room = counts[vacancy->entry]++ < outcome.placed_count;
         vacancy->may_preempt = outcome.is_next && !pass->is_atomic;
+        /* The workload that freed the place may not have lowered its namespace's share yet. */
+        workload->has_rivals |= has_room && vacancy->room_boot_ms == BOOT_MS_NEVER;
         note_room(ctx, vacancy, has_room);
         workload->awaits_capacity |= has_room; /* The node that has it may never take the pod. */
     }
