@@ -14,10 +14,12 @@
 #define SCRUB_ALL_MS   (24 * SCRUB_FIRST_MS)
 /* Bounds the reads that failing containers cause, and the retries of a failed repair. */
 #define SCRUB_AGAIN_MS ((uint64_t)600 * 1000)
+/* An image is checked again only after this multiple of the time that the checks took. */
+#define SCRUB_REST_FACTOR 20
 
 struct scrub {
     struct agent *agent;
-    boot_ms_t all_boot_ms, again_boot_ms;
+    boot_ms_t all_boot_ms, again_boot_ms, started_boot_ms;
     struct image_strings suspects, recent;
     bool is_running;
     /* The job owns the following. */
@@ -90,6 +92,7 @@ static void on_scrubbed(void *context)
 {
     struct scrub *scrub = context;
     scrub->is_running = false;
+    scrub->again_boot_ms += SCRUB_REST_FACTOR * (agent_now().boot_ms - scrub->started_boot_ms);
     if (scrub->agent->closing)
         return;
     if (scrub->error.code != ERROR_NONE)
@@ -106,6 +109,7 @@ static void start_scrub(struct scrub *scrub)
     image_strings_fini(&scrub->batch);
     scrub->batch = scrub->suspects;
     scrub->suspects = (struct image_strings){.items = NULL};
+    scrub->started_boot_ms = agent_now().boot_ms;
     scrub->repaired_count = 0;
     scrub->error = ERROR_INIT;
     scrub->is_running = jobs_start(scrub->agent->jobs, scrub_images, on_scrubbed, scrub);

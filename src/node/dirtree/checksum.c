@@ -1,6 +1,7 @@
 /* Adds up a hash of each entry, so that the order of a directory does not matter. */
 #include "dirtree/checksum.h"
 
+#include <search.h>
 #include <string.h>
 #include <sys/xattr.h>
 
@@ -13,10 +14,16 @@
 #define SUM_BLOCK_BYTES ((size_t)64 << 10)
 #define SUM_DEPTH_MAX   256 /* The names of deeper directories are left out of paths. */
 
+struct summed_file {
+    ino_t inode;
+    uint64_t hash;
+};
+
 struct summing {
     bool reads_contents;
     const atomic_bool *cancelled;
     struct dirtree_sums sums;
+    void *linked; /* The files with several links that were read, for tsearch(3). */
     int errnum;
     size_t depth;
     uint64_t parents[SUM_DEPTH_MAX + 1];
@@ -53,16 +60,28 @@ static bool sum_continues(struct summing *summing, ssize_t result)
     return summing->errnum == 0;
 }
 
-static bool sum_contents(struct summing *summing, int fd, uint64_t hash)
+static int compare_summed(const void *a, const void *b)
 {
-    ssize_t size = 0;
-    do {
+    const struct summed_file *left = a, *right = b;
+    return (left->inode > right->inode) - (left->inode < right->inode);
+}
+
+/* Reads each file once, because links cost nothing against the size limit of a layer. */
+static bool sum_contents(struct summing *summing, int fd, const struct stat *status, uint64_t seed)
+{
+    struct summed_file file = {.inode = status->st_ino};
+    struct summed_file *const *known = tfind(&file, &summing->linked, compare_summed);
+    for (ssize_t size = SUM_BLOCK_BYTES; known == NULL && size == (ssize_t)SUM_BLOCK_BYTES;) {
         size = fd_read_full(fd, summing->block, SUM_BLOCK_BYTES);
         if (!sum_continues(summing, size))
             return false;
-        hash = hash64(summing->block, (size_t)size, hash);
-    } while (size == (ssize_t)SUM_BLOCK_BYTES);
-    summing->sums.contents += hash;
+        file.hash = hash64(summing->block, (size_t)size, file.hash);
+    }
+    if (known != NULL)
+        file = **known;
+    else if (status->st_nlink > 1 && status->st_size > (off_t)SUM_BLOCK_BYTES)
+        (void)tsearch(mem_dup(&file, sizeof(file)), &summing->linked, compare_summed);
+    summing->sums.contents += hash64(&file.hash, sizeof(file.hash), seed);
     return true;
 }
 
@@ -91,7 +110,7 @@ static bool sum_entry(void *context, int dir_fd, const char *name, const struct 
     if (!sum_continues(summing, size))
         return false;
     summing->sums.metadata += hash64(summing->block, (size_t)size, hash);
-    return !is_file || !summing->reads_contents || sum_contents(summing, fd, hash);
+    return !is_file || !summing->reads_contents || sum_contents(summing, fd, status, hash);
 }
 
 int dirtree_checksum(int dir_fd, const char *name, bool reads_contents,
@@ -105,6 +124,7 @@ int dirtree_checksum(int dir_fd, const char *name, bool reads_contents,
     summing->reads_contents = reads_contents;
     summing->cancelled = cancelled;
     const bool is_complete = tree_walk(fd, UINT64_MAX, &visitor);
+    tdestroy(summing->linked, mem_free);
     *ret_sums = summing->sums;
     errno = summing->errnum != 0 ? summing->errnum : EBUSY;
     return is_complete ? 0 : -1;

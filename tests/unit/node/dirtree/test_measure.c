@@ -3,10 +3,12 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "dirtree/checksum.h"
 #include "dirtree/dirtree.h"
 
 #define MIB ((uint64_t)1 << 20)
@@ -115,6 +117,36 @@ START_TEST(respects_the_time_limit)
 }
 END_TEST
 
+static uint64_t bytes_read(void)
+{
+    char text[64] = "";
+    const int fd = open("/proc/self/io", O_RDONLY | O_CLOEXEC);
+    ck_assert(read(fd, text, sizeof(text) - 1) > 0 && close(fd) == 0);
+    return strtoull(text + strlen("rchar:"), NULL, 10);
+}
+
+START_TEST(a_checksum_reads_a_linked_file_once)
+{
+    struct dirtree_sums linked, copied;
+    const int fd = make_directory(place_fd, "tree");
+    make_file(fd, "a", MIB);
+    for (char name[] = "b"; name[0] <= 'z'; name[0]++)
+        ck_assert_int_eq(linkat(fd, "a", fd, name, 0), 0);
+    const struct timespec times[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
+    ck_assert_int_eq(utimensat(fd, "a", times, 0), 0);
+    const uint64_t before_bytes = bytes_read();
+    ck_assert_int_eq(dirtree_checksum(place_fd, "tree", true, NULL, &linked), 0);
+    ck_assert_uint_lt(bytes_read() - before_bytes, 2 * MIB);
+
+    ck_assert_int_eq(unlinkat(fd, "z", 0), 0);
+    make_file(fd, "z", MIB);
+    ck_assert_int_eq(utimensat(fd, "z", times, 0), 0);
+    ck_assert_int_eq(dirtree_checksum(place_fd, "tree", true, NULL, &copied), 0);
+    ck_assert_uint_eq(copied.contents, linked.contents);
+    ck_assert_int_eq(close(fd), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/dirtree/measure");
@@ -124,6 +156,7 @@ int main(void)
     tcase_add_test(cases, blocks_count_and_holes_do_not);
     tcase_add_test(cases, at_the_bottom_of_a_deep_tree);
     tcase_add_test(cases, respects_the_time_limit);
+    tcase_add_test(cases, a_checksum_reads_a_linked_file_once);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
