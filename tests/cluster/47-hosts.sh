@@ -24,4 +24,9 @@ END
     expect_equal "the pod's CPU time" unlimited "$(machine_exec m2 shoal exec page -- sh -c 'ulimit -t')"
     expect_equal "listeners on port 53" "" "$(machine_exec m2 ss -Hlntu sport = 53)"
     expect_equal "liberal tracking" 1 "$(machine_exec m2 cat /proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal)"
+
+    machine_exec m1 shoal patch namespace default -p '{"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "baseline"}}}'
+    machine_exec m1 shoal patch service page --type merge -p '{"spec": {"ports": [{"port": 80, "nodePort": 32001}]}}'
+    expect_soon_match 30 "the new node port" hello machine_exec m1 curl -sm 2 "http://$(machine_address m1):32001/"
+    expect_fail 7 machine_exec m1 curl -sm 2 http://127.0.0.1:32001/
 }

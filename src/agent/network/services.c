@@ -186,6 +186,20 @@ static void put_sources(struct service_feed *feed, const struct model_service *s
     frontend->sources_count = count;
 }
 
+/* Programs trust 127.0.0.1 more than other addresses, so a port there counts as a host port. */
+static bool allows_host_ports(const struct agent *agent, const char *namespace_name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object namespace = {.key = NULL};
+    model_privileges_t forbidden = 0;
+    if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name))
+        (void)core_object(agent->core, model_key_format(&key, text), &namespace);
+    return host_forbidden(agent->options->forbid, &forbidden, &ERROR_INIT) == 0 &&
+           (forbidden & model_privilege_find("hostPort")) == 0 &&
+           model_pod_security_of(namespace.body, "enforce").level == MODEL_POD_SECURITY_PRIVILEGED;
+}
+
 static void put_port(struct service_feed *feed, const struct service *service, size_t port,
                      struct podnet_owner *owner)
 {
@@ -196,6 +210,8 @@ static void put_port(struct service_feed *feed, const struct service *service, s
     const bool is_covered = spec->all_ports && !spec->client_affinity &&
                             spec->ports[port].target_port == spec->ports[port].port;
     const bool held = on_demand_holds(feed->agent, service, port);
+    const bool has_loopback = service->node_ports[port] != 0 && !spec->restricts_sources &&
+                              allows_host_ports(feed->agent, service->namespace_name);
     const struct {
         uint32_t ip;
         uint16_t port;
@@ -204,7 +220,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
         {service->cluster_ip, service->cluster_ip != 0 && !is_covered ? spec->ports[port].port : 0,
          spec->internal_local},
         {0, service->node_ports[port], spec->external_local},
-        {INADDR_LOOPBACK, spec->restricts_sources ? 0 : service->node_ports[port], false},
+        {INADDR_LOOPBACK, has_loopback ? service->node_ports[port] : 0, false},
         {service->floating_ip, floats ? spec->ports[port].port : service->balancer_ports[port],
          spec->external_local},
     };
@@ -234,20 +250,6 @@ static void put_port(struct service_feed *feed, const struct service *service, s
         if (frontend->inside_only)
             put_backends(feed, service, port, SELECT_READY, frontend);
     }
-}
-
-/* Programs trust 127.0.0.1 more than other addresses, so a port there counts as a host port. */
-static bool allows_host_ports(const struct agent *agent, const char *namespace_name)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    struct core_object namespace = {.key = NULL};
-    model_privileges_t forbidden = 0;
-    if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name))
-        (void)core_object(agent->core, model_key_format(&key, text), &namespace);
-    return host_forbidden(agent->options->forbid, &forbidden, &ERROR_INIT) == 0 &&
-           (forbidden & model_privilege_find("hostPort")) == 0 &&
-           model_pod_security_of(namespace.body, "enforce").level == MODEL_POD_SECURITY_PRIVILEGED;
 }
 
 /* Opens the balancer's ports on 127.0.0.1, if this node has a pod for them. */
