@@ -83,20 +83,18 @@ void firewall_survey_read(struct firewall_survey *ret_survey)
 #define POD_LINKS_NFT      "\"" PODNET_LINK_PREFIX "*\""
 #define POD_LINKS_IPTABLES PODNET_LINK_PREFIX "+"
 
-_Static_assert(PODNET_TUNNEL_PORT == 7601 && PODNET_WIREGUARD_PORT == 7602 && PODNET_DNS_PORT == 53,
+_Static_assert(PODNET_TUNNEL_PORT == 7601 && PODNET_WIREGUARD_PORT == 7602,
                "the rules below name these ports");
 
 static const struct advised_rule {
     enum firewall_traffic traffic;
-    const char *nft, *iptables; /* The match. `nft` is NULL if the previous one covers it. */
+    const char *nft, *iptables; /* The match. */
     bool matches_docker;        /* It also matches ports that Docker has published. */
 } advised_rules[] = {
     {FIREWALL_FORWARDED, "iifname " POD_LINKS_NFT, "-i " POD_LINKS_IPTABLES, false},
     {FIREWALL_FORWARDED, "oifname " POD_LINKS_NFT, "-o " POD_LINKS_IPTABLES, false},
     {FIREWALL_FORWARDED, "ct status dnat", "-m conntrack --ctstate DNAT", true},
-    {FIREWALL_TO_NODE, "iifname " POD_LINKS_NFT " th dport 53",
-     "-i " POD_LINKS_IPTABLES " -p udp --dport 53", false},
-    {FIREWALL_TO_NODE, NULL, "-i " POD_LINKS_IPTABLES " -p tcp --dport 53", false},
+    /* This includes DNS (network/dns_port.h). */
     {FIREWALL_TO_NODE, "iifname " POD_LINKS_NFT " ct status dnat",
      "-i " POD_LINKS_IPTABLES " -m conntrack --ctstate DNAT", false},
     {FIREWALL_TUNNELS, "udp dport 7601-7602", "-p udp --dport 7601:7602", false},
@@ -130,7 +128,7 @@ static void advise_rule(const struct firewall_survey *survey, const struct firew
         buf_printf(line, "%siptables%s%s%s %s %s %s -j ACCEPT", separator,
                    chain->family == NULL ? "-legacy" : "", is_filter ? "" : " -t ",
                    is_filter ? "" : chain->table, action, chain->name, rule->iptables);
-    else if (rule->nft != NULL)
+    else
         buf_printf(line, "%snft 'insert rule %s %s %s %s accept'", separator, chain->family,
                    chain->table, chain->name, rule->nft);
 }
