@@ -290,7 +290,7 @@ static int open_all(struct agent *agent, struct error *error)
     if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
         create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
         service_range_check(agent, agent->service_range, error) < 0 ||
-        node_name_restore(agent, error) < 0 || labels_load(agent, error) < 0)
+        labels_load(agent, error) < 0)
         return -1;
     filesystems_open(agent);
     seeds_load(agent);
@@ -300,7 +300,7 @@ static int open_all(struct agent *agent, struct error *error)
         return -1;
     if (agent->closing)
         return 0;
-    if (open_net(agent, &listen, error) < 0)
+    if (node_name_restore(agent, error) < 0 || open_net(agent, &listen, error) < 0)
         return -1;
     struct address bound = net_address(agent->net);
     if (node_address_choose(agent, &bound, error) < 0 || images_open_store(agent, error) < 0 ||

@@ -7,6 +7,7 @@
 #include "api/api.h"
 #include "api/host/metrics.h"
 #include "base/memory.h"
+#include "cluster/node_name.h"
 #include "cluster/peer_file.h"
 #include "csi/csi.h"
 #include "disk/disk.h"
@@ -170,6 +171,7 @@ static void on_timer(uv_timer_t *timer)
                         "some space, or change --log-dir or --log-file-size"
                       : NULL);
     faults_check(agent, &agent->health->faults);
+    node_name_check(agent);
     audit_log_check(agent);
     check_stalls(agent);
     check_incompatible_peer(agent);

@@ -30,3 +30,32 @@ END
     expect_soon_match 30 "the new node port" hello machine_exec m1 curl -sm 2 "http://$(machine_address m1):32001/"
     expect_fail 7 machine_exec m1 curl -sm 2 http://127.0.0.1:32001/
 }
+
+_restart_as() { # MACHINE NAME
+    machine_signal "$1" agent TERM
+    await 10 _machine_has_no_agent "$1"
+    machine_spawn "$1" agent shoal agent --name "$2"
+    cluster_await_agent "$1"
+}
+
+_first_name_is_only_on() { [[ $(machine_exec m3 shoal get nodes -l "shoal.dev/first-name=$1" -o name) == "node/$2" ]]; }
+
+case_a_compose_service_stays_with_its_directory_when_names_change() {
+    local file=$MACHINES_DIR/shared/renamed.yaml
+    given_disposable_cluster
+    echo '{name: shop, services: {files: {image: "shoal.example/busybox:1", command: [sleep, "9999"],
+        stop_grace_period: 0s, volumes: ["/var/log/files:/data"]}}}' >"$file"
+    machine_exec m2 sh -c 'mkdir /var/log/files; echo original >/var/log/files/mark'
+    machine_exec m2 shoal up -f "$file"
+    _restart_as m1 m2
+    _restart_as m2 m1
+    expect_soon 20 "the names are swapped" _first_name_is_only_on m2 m1
+    machine_exec m3 shoal delete pod --all
+    expect_soon_match 30 "the next pod's files" original machine_exec m3 shoal exec deployment/files -- cat /data/mark
+    expect_match "another deployment" "deployment[^ ]*/files unchanged" "$(machine_exec m3 shoal up -f "$file")"
+
+    _restart_as m1 other
+    machine_spawn m6 agent shoal agent --name m2 --join "$(machine_address m3)" --token-file /etc/shoal/token
+    expect_soon_match 30 "a new node with the free name" '^[0-9a-f]{16}$' \
+        machine_exec m3 shoal get node m2 -o 'jsonpath={.metadata.labels.shoal\.dev/first-name}'
+}

@@ -13,6 +13,7 @@ struct cluster {
     uv_timer_t resolve_timer;
 
     json_t *labels; /* What users set on this Node, and the labels of its GPUs; or NULL. */
+    char first_name[WIRE_MEMBER_NAME_BYTES_MAX + 1]; /* See model/object/first_name.h. */
     /* Identity check in progress; NULL once the node may use its key. */
     struct identity_run *identity_run;
     /* The check's own ID. A query to this node's former address can arrive after the check. */

@@ -13,6 +13,7 @@
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
 #include "model/node_health.h"
+#include "model/object/first_name.h"
 #include "model/pod/qos.h"
 #include "model/validation/node.h"
 #include "podspec/devices.h"
@@ -32,6 +33,7 @@ static size_t initial_labels(const struct agent *agent,
         {"kubernetes.io/hostname", agent->name},
         {"kubernetes.io/os", "linux"},
         {"kubernetes.io/arch", ARCHITECTURE},
+        {MODEL_LABEL_FIRST_NAME, agent->cluster->first_name},
         {"topology.kubernetes.io/zone", options->zone},
     };
     size_t count = 0;

@@ -1,13 +1,17 @@
 #include "node_name.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
 #include "base/bytes.h"
+#include "cluster_internal.h"
 #include "disk/disk.h"
+#include "labels.h"
+#include "model/object/first_name.h"
 
 #define RECORD_ARENA_BYTES_MAX ((size_t)1 << 20)
 
@@ -29,39 +33,82 @@ int node_name_choose(struct agent *agent, struct error *error)
                : error_set(error, ERROR_INVALID, "the host name is empty; use --name");
 }
 
-static void reconcile_name(struct agent *agent, struct bytes stored)
+static struct bytes first_name_of(const struct wire_member *record)
 {
-    char last[sizeof(agent->name)];
-    (void)snprintf(last, sizeof(last), "%.*s", (int)stored.size_bytes, (const char *)stored.data);
-    if (strcmp(last, agent->name) == 0)
-        return;
-    if (agent->options->name != NULL) {
-        agent_warn("node %s is now named %s; update the workloads that select it by name, and give "
-                   "Compose services with host directories the constraint `node.hostname == %s`",
-                   last, agent->name, agent->name);
-        return;
-    }
-    agent_log("the host is named %s, but the node keeps its name %s; use --name to change it",
-              agent->name, last);
-    memcpy(agent->name, last, sizeof(last));
+    for (size_t i = 0; i < record->labels_count; i++)
+        if (bytes_equal_string(record->labels[i].name, MODEL_LABEL_FIRST_NAME))
+            return record->labels[i].value;
+    return record->name;
 }
 
-static bool find_own_record(void *context, struct bytes key, struct bytes value)
+/* What the stored records say about a node. */
+struct stored_names {
+    uint64_t node;
+    char last[WIRE_MEMBER_NAME_BYTES_MAX + 1], first[WIRE_MEMBER_NAME_BYTES_MAX + 1];
+    bool is_shared; /* Another record has the same first name. This takes a second pass. */
+};
+
+static bool note_names(void *context, struct bytes key, struct bytes value)
 {
-    struct agent *agent = context;
+    struct stored_names *names = context;
     struct wire_arena arena;
     struct wire_member record;
     (void)key;
     wire_arena_init(&arena, RECORD_ARENA_BYTES_MAX);
-    const bool is_own = wire_member_decode(value, &arena, &record) == WIRE_OK &&
-                        record.node == agent->identity.id && record.name.size_bytes > 0;
-    if (is_own)
-        reconcile_name(agent, record.name);
+    const bool is_valid = wire_member_decode(value, &arena, &record) == WIRE_OK;
+    const struct bytes first = is_valid ? first_name_of(&record) : (struct bytes){.data = NULL};
+    if (is_valid && record.node == names->node) {
+        (void)snprintf(names->last, sizeof(names->last), "%.*s", (int)record.name.size_bytes,
+                       (const char *)record.name.data);
+        (void)snprintf(names->first, sizeof(names->first), "%.*s", (int)first.size_bytes,
+                       (const char *)first.data);
+    } else if (first.size_bytes > 0 && bytes_equal_string(first, names->first)) {
+        names->is_shared = true;
+    }
     wire_arena_fini(&arena);
-    return !is_own;
+    return true;
 }
 
 int node_name_restore(struct agent *agent, struct error *error)
 {
-    return disk_each(agent->disk, DISK_MEMBERS, find_own_record, agent, error);
+    struct stored_names names = {.node = agent->identity.id};
+    if (disk_each(agent->disk, DISK_MEMBERS, note_names, &names, error) < 0)
+        return -1;
+    const bool differs = names.last[0] != '\0' && strcmp(names.last, agent->name) != 0;
+    if (differs && agent->options->name == NULL) {
+        agent_log("the host is named %s, but the node keeps its name %s; use --name to change it",
+                  agent->name, names.last);
+        (void)snprintf(agent->name, sizeof(agent->name), "%s", names.last);
+    } else if (differs) {
+        agent_warn("node %s is now named %s; update the workloads that select it by name",
+                   names.last, agent->name);
+        if (disk_each(agent->disk, DISK_MEMBERS, note_names, &names, error) < 0)
+            return -1;
+        /* A rename that ends a name conflict leaves the name to the other node. */
+        if (names.is_shared && strcmp(names.first, names.last) == 0)
+            names.first[0] = '\0';
+    }
+    (void)snprintf(agent->cluster->first_name, sizeof(agent->cluster->first_name), "%s",
+                   names.first[0] != '\0' ? names.first : agent->name);
+    return 0;
+}
+
+static bool yield_first_name(void *context, const struct core_member *member)
+{
+    struct agent *agent = context;
+    if (!member->listed || bytes_equal_string(member->record->name, agent->name) ||
+        !bytes_equal_string(first_name_of(member->record), agent->name))
+        return true;
+    (void)snprintf(agent->cluster->first_name, sizeof(agent->cluster->first_name), "%016" PRIx64,
+                   agent->identity.id);
+    return false;
+}
+
+void node_name_check(struct agent *agent)
+{
+    if (strcmp(agent->cluster->first_name, agent->name) != 0)
+        return;
+    core_each_member(agent->core, yield_first_name, agent);
+    if (strcmp(agent->cluster->first_name, agent->name) != 0)
+        labels_report(agent);
 }

@@ -8,7 +8,10 @@ struct agent;
 
 /* Sets the name from --name or the host name. */
 int node_name_choose(struct agent *agent, struct error *error);
-/* Without --name, replaces it with the name of the node's last run. Needs the open state. */
+/* Without --name, replaces it with the name of the node's last run. Also restores the first name.
+ * Call once the identity is final, so that a clone inherits neither. */
 int node_name_restore(struct agent *agent, struct error *error);
+/* Takes the node's ID as its first name if a renamed node has had this node's name before. */
+void node_name_check(struct agent *agent);
 
 #endif

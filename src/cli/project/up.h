@@ -48,6 +48,7 @@ struct up {
     size_t services_count;
     uint64_t published_ms; /* When this run last changed a published port or a route, or 0. */
     json_t *warnings;      /* Those already printed, as keys. */
+    json_t *nodes; /* The Nodes, if a service mounts a path of one and the user may list them. */
 };
 
 /* Entries for the option table of a command that calls up_prepare(). */

@@ -37,6 +37,7 @@ void up_fini(struct up *up)
     }
     mem_free(up->services);
     json_decref(up->warnings);
+    json_decref(up->nodes);
     compose_project_free(up->project.compose);
 }
 

@@ -18,6 +18,32 @@ struct up_service *up_group_service(const struct up *up, const json_t *index)
     return &up->services[json_integer_value(index)];
 }
 
+/* ---- Records and selectors use first names, so that they survive a rename (docs/adr/0270) */
+
+int up_hosts_list(struct up *up, const json_t *group, struct error *error)
+{
+    if (up->nodes == NULL && json_array_size(field_at(group, "paths")) > 0 &&
+        resource_list(up->project.client, &model_kind_node, NULL, &up->nodes, error) < 0 &&
+        error->code != ERROR_DENIED)
+        return -1;
+    *error = ERROR_INIT;
+    return 0;
+}
+
+/* Returns "" if it is not known. */
+static const char *first_name(const struct up *up, const char *node)
+{
+    return project_label(field_find(up->nodes, "metadata.name", node), MODEL_LABEL_FIRST_NAME);
+}
+
+static const char *current_name(const struct up *up, const char *first)
+{
+    JSON_ARRAY_FOREACH (node, up->nodes)
+        if (first[0] != '\0' && strcmp(project_label(node, MODEL_LABEL_FIRST_NAME), first) == 0)
+            return project_name(node);
+    return first;
+}
+
 /* ---- The record */
 
 #define RECORD_PREFIX "host-paths.compose.shoal.dev/"
@@ -28,7 +54,7 @@ static json_t *record_key(const struct project *project)
     return json_sprintf(RECORD_PREFIX "%s", project->compose->label);
 }
 
-/* Gets a new map from paths to the names of nodes, or NULL if the user sees no record. */
+/* Gets a new map from paths to the first names of nodes, or NULL if the user sees no record. */
 static int read_record(const struct project *project, json_t **ret_nodes, struct error *error)
 {
     struct error failure = ERROR_INIT;
@@ -108,7 +134,7 @@ static int find_places(const struct up *up, const json_t *group, json_t *places,
         return -1;
     JSON_OBJECT_FOREACH (path, node, record)
         if (find_overlap(group, path) != NULL)
-            (void)json_object_set_new(places, json_text(node),
+            (void)json_object_set_new(places, current_name(up, json_text(node)),
                                       json_string(find_overlap(group, path)));
     *ret_is_proven = json_object_size(places) > 0;
     JSON_ARRAY_FOREACH (pod, pods)
@@ -195,7 +221,8 @@ void up_hosts_find_shared(const struct up *up, const json_t *group, struct buf *
             string_has_prefix(key, RECORD_PREFIX) ? json_loads(json_text(text), 0, NULL) : NULL;
         JSON_ARRAY_FOREACH (path, field_at(group, "paths"))
             if (node->size_bytes == 0)
-                buf_append_text(node, json_text(json_object_get(record, json_text(path))));
+                buf_append_text(
+                    node, current_name(up, json_text(json_object_get(record, json_text(path)))));
     }
 }
 
@@ -211,26 +238,32 @@ static void pin_service(const struct up *up, const struct up_service *service, c
         path = path != NULL ? path : find_overlap(group, compose_host_path(volume));
     if (path == NULL)
         return;
-    json_auto_t *pin = json_pack("{s:{s:s}}", "nodeSelector", UP_LABEL_HOSTNAME, node);
+    const char *first = first_name(up, node), *value = first[0] != '\0' ? first : node;
+    const char *label = first[0] != '\0' ? MODEL_LABEL_FIRST_NAME : UP_LABEL_HOSTNAME;
+    json_auto_t *pin = json_pack("{s:{s:s}}", "nodeSelector", label, value);
     json_auto_t *text = json_sprintf("stays on node %s, because it mounts %s", node, path);
+    /* A rollback brings the selector of its revision. */
+    (void)json_object_del(field_at(pod, "nodeSelector"), UP_LABEL_HOSTNAME);
+    (void)json_object_del(field_at(pod, "nodeSelector"), MODEL_LABEL_FIRST_NAME);
     (void)json_object_update_recursive(pod, pin);
     if (service->stage != UP_SKIPPED &&
-        strcmp(json_text(json_object_get(earlier, UP_LABEL_HOSTNAME)), node) != 0)
+        strcmp(json_text(json_object_get(earlier, label)), value) != 0)
         project_print(&up->project, service->compose->workload, json_text(text));
 }
 
 int up_hosts_pin(const struct up *up, const json_t *group, const char *node, struct error *error)
 {
     json_auto_t *record = NULL, *nodes = json_object();
+    const char *first = first_name(up, node)[0] != '\0' ? first_name(up, node) : node;
     if (read_record(&up->project, &record, error) < 0)
         return -1;
     /* A path that overlaps one of the group's is on its node too, even if nothing mounts it now. */
     JSON_OBJECT_FOREACH (path, earlier, record)
         (void)json_object_set_new(nodes, path,
-                                  find_overlap(group, path) != NULL ? json_string(node)
+                                  find_overlap(group, path) != NULL ? json_string(first)
                                                                     : json_incref(earlier));
     JSON_ARRAY_FOREACH (path, field_at(group, "paths"))
-        (void)json_object_set_new(nodes, json_text(path), json_string(node));
+        (void)json_object_set_new(nodes, json_text(path), json_string(first));
     JSON_ARRAY_FOREACH (index, field_at(group, "services"))
         pin_service(up, up_group_service(up, index), group, node);
     if (json_equal(nodes, record) || write_record(&up->project, nodes, error) == 0)

@@ -4,6 +4,7 @@
 #ifndef SHOAL_CLI_PROJECT_UP_HOSTS_H
 #define SHOAL_CLI_PROJECT_UP_HOSTS_H
 
+#include "model/object/first_name.h"
 #include "up.h"
 
 #define UP_LABEL_HOSTNAME "kubernetes.io/hostname"
@@ -13,6 +14,8 @@ struct up_service *up_group_service(const struct up *up, const json_t *index);
 /* Returns the `matchExpressions` for the service's placement constraints, or NULL. */
 const json_t *up_node_requirements(const struct up_service *service);
 
+/* Sets `up->nodes`, which the following functions use. */
+int up_hosts_list(struct up *up, const json_t *group, struct error *error);
 /* Appends the node that has the group's paths, or that a placement constraint names. Appends
  * nothing if there is no such node yet. Sets `ret_is_relocated` if the user has confirmed that the
  * constraint leads away from the paths. */

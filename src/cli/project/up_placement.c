@@ -62,7 +62,7 @@ static void add_to_probe(const struct up_service *service, bool has_resources, j
     JSON_ARRAY_FOREACH (item, up_node_requirements(service))
         (void)json_array_append(requirements, item);
     JSON_OBJECT_FOREACH (key, value, field_at(own, "nodeSelector"))
-        if (strcmp(key, UP_LABEL_HOSTNAME) != 0)
+        if (strcmp(key, UP_LABEL_HOSTNAME) != 0 && strcmp(key, MODEL_LABEL_FIRST_NAME) != 0)
             (void)json_array_append_new(requirements, json_pack("{s:s, s:s, s:[O]}", "key", key,
                                                                 "operator", "In", "values", value));
     if (has_resources && resources != NULL)
@@ -356,7 +356,7 @@ int up_place(struct up *up, struct error *error)
         const struct placing placing = {up, group, claims, nodes};
         if (count_selected(up, group) == 0)
             select_node(&placing, "");
-        else if (place_group(&placing, error) < 0)
+        else if (up_hosts_list(up, group, error) < 0 || place_group(&placing, error) < 0)
             return error_prefix(error, "no service was changed");
     }
     JSON_ARRAY_FOREACH (group, groups)

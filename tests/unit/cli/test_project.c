@@ -193,6 +193,7 @@ static const struct {
     const char *expected;
     bool is_pinned;
 } hosts[] = {
+    {"", "{\\\"/srv\\\":\\\"old\\\"}", POD_ON("new"), "db stays on node new", true},
     {"", "{\\\"/srv\\\":\\\"m2\\\"}", "", "db stays on node m2", true},
     {"", "{\\\"/srv/dbx\\\":\\\"m2\\\"}", POD_ON("m3"), "db stays on node m3", true},
     {"node.hostname == m3", "{}", POD_ON("m3"), "db stays on node m3", true},
@@ -218,13 +219,16 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
         RUNNING_DB,
         IMAGE(""),
         NOTHING,
+        {.status = 200,
+         .body =
+             "{\"items\":[{" METADATA "\"new\",\"labels\":{\"shoal.dev/first-name\":\"old\"}}}]}"},
         {.request = "GET /api/v1/namespaces/default", .status = 200, .body = record},
         {.status = 200, .body = pods},
         {.status = 200, .body = record},
         {.request = "PATCH /api/v1/namespaces/default", .contains = "/srv/db", .status = 422},
     };
     struct fake_run run =
-        fake_run_list(script, hosts[_i].is_pinned ? 11 : 9,
+        fake_run_list(script, hosts[_i].is_pinned ? 12 : 10,
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(hosts[_i].is_pinned ? run.out : run.err, hosts[_i].expected);
@@ -241,6 +245,7 @@ START_TEST(up_asks_before_a_volume_chooses_the_node_of_a_host_directory)
         IMAGE(""),
         {.status = 200,
          .body = "{\"items\":[{" METADATA "\"data\"},\"status\":{\"shoal\":{\"node\":\"m3\"}}}]}"},
+        NOTHING,
         {.status = 200, .body = "{}"}, /* The Namespace. */
         NOTHING,
         {.status = 200, .body = "{\"node\":\"m1\"}"},
@@ -269,6 +274,7 @@ START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
         IMAGE(""),
         NOTHING,
         {.status = 403},
+        {.status = 403},
         {.status = 200, .body = "{\"items\":[" POD_ON("m3") "]}"},
         {.status = 403},
         {.request = "PATCH /api/v1/namespaces/default", .status = 403},
@@ -280,7 +286,7 @@ START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
                    "deploy: {placement: {constraints: [%s]}}}}}",
                    _i == 0 ? "" : "node.hostname == m3");
     struct fake_run run =
-        fake_run_list(script, 11 + (size_t)_i,
+        fake_run_list(script, 12 + (size_t)_i,
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, _i == 0 ? "constraint `node.hostname == m3`" : "the next step");
