@@ -75,7 +75,7 @@ case_neither_a_backup_nor_an_empty_volume_replaces_newer_data() {
     local shared=$MACHINES_DIR/shared volume
     local -a storage=(--storage "$shared/newer" --password-file "$shared/password")
     discard_cluster
-    machines_make 1
+    machines_make 2
     cluster_start 1
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     mkdir -p "$shared/newer"
@@ -91,6 +91,8 @@ case_neither_a_backup_nor_an_empty_volume_replaces_newer_data() {
     _lose_the_only_state_file
     expect_fail 1 machine_exec m1 shoal restore --backup latest -A "${storage[@]}"
     expect_match "the advice" "shoal volume adopt $volume diary .*--snapshot" "$output"
+    expect_fail 1 machine_exec m1 shoal volume restore diary --backup "$(grep -oP -- '--snapshot \K\w+' <<<"$output")" --node m1 "${storage[@]}"
+    expect_match "the advice for one volume" "shoal volume adopt $volume diary .*add --replace" "$output"
     machine_exec m1 shoal volume adopt "$volume" diary
     expect_soon 60 "the pod has the newer data" diary_says 3
 
@@ -102,6 +104,20 @@ case_neither_a_backup_nor_an_empty_volume_replaces_newer_data() {
     expect_soon 60 "the pod of a new PVC waits" _pod_mentions "shoal volume adopt $volume diary"
     machine_exec m1 shoal volume adopt "$volume" diary
     expect_soon 60 "the pod has its data" diary_says 4
+
+    volume=$(diary_volume)
+    expect_soon 10 "the node has reviewed its volumes" _no_manifest_is_stale m1
+    _lose_the_only_state_file
+    cluster_share_token m1
+    cluster_agent_start m2
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    expect_soon 20 "the other node knows of the volume" status_says m2 "1 orphaned volume"
+    machine_exec m1 shoal patch node m1 -p '{"spec": {"unschedulable": true}}'
+    apply_diary
+    expect_soon 60 "the pod waits on another node too" _pod_mentions "shoal volume adopt $volume diary -n default --replace"
+    machine_exec m1 shoal patch node m1 -p '{"spec": {"unschedulable": false}}'
+    machine_exec m1 shoal volume adopt "$volume" diary -n default --replace
+    expect_soon 60 "the pod has moved to its data" diary_says 5
     discard_cluster
 }
 

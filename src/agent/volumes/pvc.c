@@ -17,6 +17,7 @@
 #include "model/validation/canonical.h"
 #include "pvc_storage.h"
 #include "state/persistence.h"
+#include "transfer/predecessor.h"
 #include "volume/disk.h"
 #include "volume/manifest.h"
 #include "volume/receipt.h"
@@ -206,22 +207,16 @@ struct creation {
     struct error error;
 };
 
-/* An empty volume must not take the place of data that nobody has deleted (docs/adr/0267). */
 static bool check_predecessor(void *context, const char *name, struct bytes about)
 {
     struct creation *creation = context;
     struct volume_inquiry inquiry;
-    struct model_key key;
     volume_manifest_decode(about, &inquiry.manifest);
     if (strcmp(inquiry.manifest.pvc, creation->claim_key) != 0 ||
         !volume_facts_assess(creation->agent, name, &inquiry) ||
-        !volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts) ||
-        !model_key_parse(creation->claim_key, &key))
+        !volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts))
         return true;
-    (void)error_set(&creation->error, ERROR_CONFLICT,
-                    "this node has the data of an earlier PVC of this name; run `shoal volume "
-                    "adopt %s %s -n %s`, or delete that volume to start empty",
-                    name, key.name, key.namespace_name);
+    predecessor_report(creation->claim_key, creation->agent->name, name, "", &creation->error);
     return false;
 }
 
@@ -230,6 +225,7 @@ static void create(void *context)
     struct creation *creation = context;
     (void)volume_each(creation->agent->options->data_dir, check_predecessor, creation,
                       &creation->error);
+    predecessor_ask_peers(creation->agent, creation->claim_key, &creation->error);
     if (creation->error.code != ERROR_NONE || atomic_load(jobs_closing(creation->agent->jobs)))
         return;
     (void)volume_create(
@@ -258,7 +254,7 @@ static void on_created(void *context)
     }
 }
 
-/* Starts creating the volume unless another creation is running. Each takes at most a second. */
+/* Starts creating the volume unless another creation is running. */
 static int start_creation(struct agent *agent, const char *claim_key,
                           const struct model_binding *binding, struct error *error)
 {

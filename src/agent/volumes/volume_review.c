@@ -16,6 +16,7 @@
 #include "state/problems.h"
 #include "state/step.h"
 #include "state/submit.h"
+#include "transfer/predecessor.h"
 #include "volume/trash.h"
 #include "volume_facts.h"
 #include "volumes_internal.h"
@@ -57,7 +58,7 @@ struct recovery {
 struct review {
     struct agent *agent;
     bool first; /* True for the first reconciliation since the agent started. */
-    bool undecided;
+    bool undecided, has_lost_pvc;
     json_t *results;
     json_t *expected; /* The volumes that should be on this node. */
     struct recovery recoveries[RECOVERIES_MAX];
@@ -162,13 +163,17 @@ static bool review_volume(void *context, const char *name, struct bytes about)
         const char *policy = inquiry.manifest.retain                ? "Retain"
                              : inquiry.manifest.policy_version != 0 ? "Delete"
                                                                     : "";
+        const bool has_lost_pvc = inquiry.manifest.pvc[0] != '\0' &&
+                                  volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts);
         (void)act(review, &inquiry);
+        review->has_lost_pvc |= has_lost_pvc;
         review->undecided = review->undecided || inquiry.verdict.state == VOLUME_UNDECIDED;
         review->orphans_count += inquiry.verdict.state == VOLUME_ORPHANED;
         (void)json_object_set_new(review->results, name,
-                                  json_pack("{s:s, s:s, s:s}", "state",
+                                  json_pack("{s:s, s:s, s:s, s:b}", "state",
                                             volume_state_name(inquiry.verdict.state), "reason",
-                                            inquiry.verdict.reason, "reclaimPolicy", policy));
+                                            inquiry.verdict.reason, "reclaimPolicy", policy,
+                                            "lostClaim", (int)has_lost_pvc));
     }
     uv_mutex_unlock(&review->agent->volumes->review->lock);
     return !atomic_load(jobs_closing(review->agent->jobs));
@@ -308,6 +313,11 @@ static void report(struct agent *agent, const struct review *review)
             "pods to start empty",
             short_name(review->missing), more);
     agent_problem(agent, "OrphanedVolumes", PROBLEM_WARNING, orphans);
+    agent_problem(agent, PREDECESSOR_PROBLEM, PROBLEM_WARNING,
+                  review->has_lost_pvc
+                      ? "the PVC of a volume is not known in this cluster; a new PVC of that name "
+                        "waits until you adopt or delete the volume"
+                      : NULL);
     agent_problem(agent, "VolumeMissing", PROBLEM_ERROR, missing);
     if (review->recoveries_count == 0)
         agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, NULL);

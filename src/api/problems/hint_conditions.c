@@ -131,6 +131,8 @@ static const struct {
                       "a backup. `shoal volume list -A` shows which PVCs are affected."},
     {"VolumeNotConverted", "Fix the error in the message, or keep the directory by annotating the "
                            "PVC with shoal.dev/filesystem=host."},
+    {"VolumesWithoutPVC",
+     "Adopt or delete the volumes that `shoal volume list -A` shows as orphaned."},
     {"VolumeRecovery", "Bring back the voters that `shoal lease list` shows as down. Then check "
                        "the volumes with `shoal volume list -A`."},
     {"WebhookFailing",
