@@ -136,6 +136,7 @@ static void end(void)
 static struct buf got;
 static char config_file[64];
 static struct image_store *cache;
+static bool has_index; /* The tag names an index, which leads to the manifest "native". */
 static const char *docker_file;
 
 static void write_config(const char *text)
@@ -179,6 +180,9 @@ static int ask_as(json_t *logins, const char *config, long offset_bytes)
         result = offset_bytes < 0 ? source->manifest(source->context, &reference, &got, &error)
                                   : source->blob(source->context, &reference, "sha256:ab", 6,
                                                  (uint64_t)offset_bytes, &sink, &error);
+        digest_of("native", 6, reference.digest);
+        if (result == 0 && has_index)
+            result = source->manifest(source->context, &reference, &got, &error);
     }
     registry_free(registry);
     (void)unlink(config_file);
@@ -345,16 +349,20 @@ bool __wrap_image_store_has(struct image_store *store, const struct image_refere
 {
     (void)store, (void)reference;
     *ret_known = (struct image_known){.is_pulled = true};
-    digest_of("cached", 6, ret_known->manifest_digest);
+    digest_of("cached", 6, has_index ? ret_known->index_digest : ret_known->manifest_digest);
+    if (has_index)
+        digest_of("native", 6, ret_known->manifest_digest);
     return true;
 }
 
 enum image_blob_state __wrap_image_store_blob(struct image_store *store, const char *digest,
                                               int *ret_fd)
 {
-    (void)store, (void)digest;
+    char native[IMAGE_DIGEST_BYTES_MAX];
+    (void)store;
+    digest_of("native", 6, native);
     *ret_fd = memfd_create("blob", MFD_CLOEXEC);
-    ck_assert_int_eq(pwrite(*ret_fd, "cached", 6, 0), 6);
+    ck_assert_int_eq(pwrite(*ret_fd, strcmp(digest, native) == 0 ? "native" : "cached", 6, 0), 6);
     return IMAGE_BLOB_COMPLETE;
 }
 
@@ -383,6 +391,23 @@ START_TEST(a_cached_tag_is_checked_with_head)
     ck_assert_int_eq(ask(NULL, -1), expected != NULL ? 0 : -1);
     cache = NULL;
     ck_assert(expected == NULL || strcmp(buf_text(&got), expected) == 0);
+    end();
+}
+END_TEST
+
+/* A changed index proves no access to the cached manifest that it lists. */
+START_TEST(only_an_unchanged_index_spares_the_request_for_its_manifest)
+{
+    const struct turn turns[] = {{"HEAD /v2/lib/web/manifests/1 ", NULL, revalidations[_i].head},
+                                 {MANIFEST, NULL, OK("new")},
+                                 {"GET /v2/lib/web/manifests/sha256:", NULL, OK("fetched")}};
+    begin(turns, _i == 0 ? 1 : 3);
+    cache = (void *)&server;
+    has_index = true;
+    ck_assert_int_eq(ask(NULL, -1), 0);
+    cache = NULL;
+    has_index = false;
+    ck_assert_str_eq(buf_text(&got), _i == 0 ? "native" : "fetched");
     end();
 }
 END_TEST
@@ -602,6 +627,7 @@ int main(void)
     tcase_add_test(tcase, a_wrong_password_is_not_retried_forever);
     tcase_add_test(tcase, a_busy_registry_gets_a_backoff);
     tcase_add_loop_test(tcase, a_cached_tag_is_checked_with_head, 0, COUNT(revalidations));
+    tcase_add_loop_test(tcase, only_an_unchanged_index_spares_the_request_for_its_manifest, 0, 2);
     tcase_add_loop_test(tcase, only_the_node_names_credential_helpers, 0, COUNT(helpers));
     tcase_add_test(tcase, redirect_loops_are_rejected);
     tcase_add_test(tcase, mirrors_are_tried_first);
