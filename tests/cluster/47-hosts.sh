@@ -59,3 +59,30 @@ case_a_compose_service_stays_with_its_directory_when_names_change() {
     expect_soon_match 30 "a new node with the free name" '^[0-9a-f]{16}$' \
         machine_exec m3 shoal get node m2 -o 'jsonpath={.metadata.labels.shoal\.dev/first-name}'
 }
+
+_set_clock_offset() { # SECONDS
+    machine_exec m1 /usr/bin/python3 -c 'import os, struct, sys
+os.write(os.open("/etc/shoal/clock-offset", os.O_WRONLY | os.O_CREAT), struct.pack("q", int(sys.argv[1])))' "$1"
+}
+
+_pod_token_is_issued_after() { # SECONDS
+    machine_exec m1 shoal exec client -- cat /var/run/secrets/kubernetes.io/serviceaccount/token </dev/null |
+        jq -Re --argjson time "$1" 'split(".")[1] | gsub("-"; "+") | gsub("_"; "/") | @base64d | fromjson | .iat >= $time' | grep -x true
+}
+
+case_tokens_are_renewed_after_a_clock_step() {
+    discard_cluster
+    source "$SHOAL_ROOT/tests/cluster/chaos/prepare.sh"
+    machines_make 1
+    chaos_link "$SHOAL_BUILD_RELEASE" "$MACHINES_DIR/bin/shoal"
+    _set_clock_offset -7200
+    cluster_start 1
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Pod, metadata: {name: client},
+        spec: {containers: [{name: c, image: "shoal.example/busybox:1", command: [sleep, "9999"]}]}}'
+    expect_soon 30 "the pod has a token" _pod_token_is_issued_after 0
+    expect_fail 1 _pod_token_is_issued_after $((EPOCHSECONDS - 600))
+    _set_clock_offset 0
+    expect_soon 30 "the token is from after the step" _pod_token_is_issued_after $((EPOCHSECONDS - 600))
+    discard_cluster
+}
