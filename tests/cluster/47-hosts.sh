@@ -86,3 +86,20 @@ case_tokens_are_renewed_after_a_clock_step() {
     expect_soon 30 "the token is from after the step" _pod_token_is_issued_after $((EPOCHSECONDS - 600))
     discard_cluster
 }
+
+case_dns_reaches_pods_on_the_host_network_and_behind_a_policy() {
+    local pod containers='containers: [{name: c, image: "shoal.example/busybox:1", command: [sleep, "9999"]}]'
+    given_disposable_cluster
+    machine_exec m1 shoal apply -f - <<END
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: dns},
+  spec: {podSelector: {}, policyTypes: [Ingress, Egress], egress: [{ports: [{port: 53, protocol: UDP}]}]}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: isolated}, spec: {$containers}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: host}, spec: {hostNetwork: true, dnsPolicy: ClusterFirstWithHostNet, $containers}}
+END
+    for pod in isolated host; do
+        expect_soon_match 30 "a lookup in pod $pod" 'Name:.*kubernetes' \
+            machine_exec m1 shoal exec "$pod" -- busybox nslookup -type=a kubernetes.default.svc.cluster.local
+    done
+}
