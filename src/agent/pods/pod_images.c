@@ -368,6 +368,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         if (error->code == ERROR_UNAVAILABLE)
             (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
     }
+    pod->is_misplaced = podspec->has_claim_elsewhere;
     podspec_free(podspec);
     return -1;
 }

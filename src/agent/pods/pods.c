@@ -192,6 +192,18 @@ static void apply_limit(struct agent *agent, const struct agent_pod *pod)
     runtime_limit_pod(agent->runtime, id, pod->until_boot_ms);
 }
 
+static void watch_unmounts(struct agent *agent);
+
+/* Releases a pod without processes from a timer, once its CSI volumes are unmounted. */
+static void release_soon(struct agent *agent, struct agent_pod *pod)
+{
+    pod->release_boot_ms = agent_now().boot_ms + RELEASE_DELAY_MS_MAX;
+    agent_pod_set_state(pod, AGENT_POD_STOPPING);
+    pulls_leave(pod);
+    agent_due(agent, WORK_ENDED_PODS);
+    watch_unmounts(agent);
+}
+
 static void build_and_start(struct agent *agent, struct agent_pod *pod)
 {
     struct error error = ERROR_INIT;
@@ -199,6 +211,8 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
     struct pulls_wait wait = {.reason = "CreateContainerConfigError"};
     if (podspec_build(agent, pod, &podspec, &wait, &error) < 0) {
         report_waiting(agent, pod, wait.reason, error.message);
+        if (pod->is_misplaced)
+            release_soon(agent, pod);
         return;
     }
     pulls_leave(pod);
@@ -337,11 +351,7 @@ static bool delay_release(struct agent *agent, struct agent_pod *pod)
 {
     if (pod->release_boot_ms != 0 || !has_csi_mounts(agent, pod))
         return false;
-    pod->release_boot_ms = agent_now().boot_ms + RELEASE_DELAY_MS_MAX;
-    agent_pod_set_state(pod, AGENT_POD_STOPPING);
-    pulls_leave(pod);
-    agent_due(agent, WORK_ENDED_PODS);
-    watch_unmounts(agent);
+    release_soon(agent, pod);
     return true;
 }
 

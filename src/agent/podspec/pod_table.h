@@ -44,6 +44,7 @@ struct agent_pod {
     RB_ENTRY(agent_pod) by_uid;
     TAILQ_ENTRY(agent_pod) in_queue; /* In the start queue if `is_queued`. */
     bool is_queued;
+    bool is_misplaced; /* It cannot start here, because its data is now on another node. */
     uint8_t uid[16];
     enum agent_pod_state state;
     char *key;   /* "namespace/name" */

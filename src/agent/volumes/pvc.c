@@ -293,8 +293,10 @@ static int read_claim(struct agent *agent, struct podspec *podspec, const char *
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
         !core_object(agent->core, model_key_format(&key, claim_key), &bound.claim))
         return error_set(error, ERROR_NOT_FOUND, "persistentvolumeclaim \"%s\" not found", name);
-    if (!pvc_find(agent, claim_key, &bound) ||
-        (binding->node != agent->identity.id && !binding->anywhere))
+    const bool is_bound = pvc_find(agent, claim_key, &bound);
+    podspec->has_claim_elsewhere =
+        is_bound && binding->node != agent->identity.id && !binding->anywhere;
+    if (!is_bound || podspec->has_claim_elsewhere)
         return error_set(error, ERROR_CONFLICT, "the data of PVC \"%s\" is not on this node", name);
     if (binding->is_external)
         return json_object_set_new(podspec->external_claims, name, json_string(binding->volume));
