@@ -89,7 +89,7 @@ static bool is_wanted_by_set(const struct store *store, const char *pod_key)
     workload_apply_autoscaling(store, text, &spec);
     const bool wants =
         !model_deletion_of(set->body).marked &&
-        controller_wants(&controller_statefulset, &spec, (uint32_t)strtoul(dash + 1, NULL, 10));
+        controller_wants(&controller_statefulset, &spec, (uint32_t)strtoull(dash + 1, NULL, 10));
     model_workload_fini(&spec);
     return wants;
 }
