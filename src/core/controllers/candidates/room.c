@@ -164,7 +164,7 @@ bool room_is_here(const struct reconcile_context *ctx, const struct control_work
     if (seeker.entry == 0) { /* An offer has overtaken the reconciliation of its workload. */
         struct place_workload own = room_workload(ctx->view, workload, spec);
         struct place_demand demand = room_demand(ctx->view, workload, spec, ordinal);
-        own.hlc = 0; /* It precedes the workload's other pods, and never ties with them. */
+        own.is_offer = true;
         demand.nodes = &control->config.node;
         demand.nodes_count = 1;
         place_account_reset(control->queue, &guest, &own);

@@ -157,6 +157,7 @@ void place_account_reset(struct place_queue *queue, struct place_account **accou
     memcpy((*account)->uid, workload->uid, sizeof((*account)->uid));
     (*account)->created_wall_ms = workload->created_wall_ms;
     (*account)->hlc = workload->hlc;
+    (*account)->is_offer = workload->is_offer;
     (*account)->is_batch = workload->is_batch;
     if (workload->running_count > 0)
         queue_add_columns(queue, workload->requests);

@@ -11,7 +11,9 @@ int compare_ages(const struct place_account *a, const struct place_account *b)
     int order = compare_u64(a->created_wall_ms, b->created_wall_ms);
     if (order == 0)
         order = compare_u64(a->hlc, b->hlc);
-    return order != 0 ? order : memcmp(a->uid, b->uid, sizeof(a->uid));
+    if (order == 0)
+        order = memcmp(a->uid, b->uid, sizeof(a->uid));
+    return order != 0 ? order : b->is_offer - a->is_offer;
 }
 
 /* A ticket leaves the order within its namespace alone, so it also covers the older entries. */

@@ -107,7 +107,7 @@ struct place_account {
     uint8_t uid[16];
     wall_ms_t created_wall_ms;
     uint64_t hlc;
-    bool is_batch, is_in_jobs;
+    bool is_batch, is_in_jobs, is_offer;
     bool has_waited; /* One of its entries has lacked a place. */
     struct usage usage;
     struct entry **entries;

@@ -32,7 +32,7 @@ static void set(uint16_t number, struct job job)
     const struct model_requests requests = {.extended = &gpus, .extended_count = 1};
     place_account_reset(queue, &accounts[number],
                         &(struct place_workload){uid, job.tenant, number, 0, !job.is_service,
-                                                 &requests, job.running});
+                                                 &requests, job.running, false});
     const struct place_demand demand = {&requests,
                                         nodes,
                                         NODES_COUNT,

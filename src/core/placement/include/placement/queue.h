@@ -55,6 +55,7 @@ struct place_workload {
     bool is_batch; /* Its pods end by themselves. */
     const struct model_requests *requests; /* Of each of the `running_count` pods. */
     uint32_t running_count;
+    bool is_offer; /* A second account of the workload, whose pod precedes those of the first. */
 };
 
 struct place_queue *place_queue_new(void);
