@@ -1,6 +1,7 @@
 #include "node_name.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "disk/disk.h"
 #include "labels.h"
 #include "model/object/first_name.h"
+#include "os/file.h"
 
 #define RECORD_ARENA_BYTES_MAX ((size_t)1 << 20)
 
@@ -45,6 +47,7 @@ static struct bytes first_name_of(const struct wire_member *record)
 struct stored_names {
     uint64_t node;
     char last[WIRE_MEMBER_NAME_BYTES_MAX + 1], first[WIRE_MEMBER_NAME_BYTES_MAX + 1];
+    bool has_records;
     bool is_shared; /* Another record has the same first name. This takes a second pass. */
 };
 
@@ -54,6 +57,7 @@ static bool note_names(void *context, struct bytes key, struct bytes value)
     struct wire_arena arena;
     struct wire_member record;
     (void)key;
+    names->has_records = true;
     wire_arena_init(&arena, RECORD_ARENA_BYTES_MAX);
     const bool is_valid = wire_member_decode(value, &arena, &record) == WIRE_OK;
     const struct bytes first = is_valid ? first_name_of(&record) : (struct bytes){.data = NULL};
@@ -69,11 +73,42 @@ static bool note_names(void *context, struct bytes key, struct bytes value)
     return true;
 }
 
+/* The file DATA_DIR/name has both names on a line each, for a node whose state was repaired or
+ * restored with a new identity. */
+static void read_name_file(const char *path, struct stored_names *names)
+{
+    char text[sizeof(names->last) + sizeof(names->first) + 1], *rest = NULL;
+    (void)file_read_string(AT_FDCWD, path, text, sizeof(text));
+    const char *last = strtok_r(text, "\n", &rest), *first = strtok_r(NULL, "\n", &rest);
+    if (first == NULL)
+        return;
+    (void)snprintf(names->last, sizeof(names->last), "%s", last);
+    (void)snprintf(names->first, sizeof(names->first), "%s", first);
+}
+
+/* A failure is ignored, because the next start tries again. */
+static void write_name_file(const char *path, const char *last, const char *first)
+{
+    struct stored_names old = {.node = 0};
+    read_name_file(path, &old);
+    if (strcmp(old.last, last) == 0 && strcmp(old.first, first) == 0)
+        return;
+    const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return;
+    (void)dprintf(fd, "%s\n%s\n", last, first);
+    (void)close(fd);
+}
+
 int node_name_restore(struct agent *agent, struct error *error)
 {
     struct stored_names names = {.node = agent->identity.id};
     if (disk_each(agent->disk, DISK_MEMBERS, note_names, &names, error) < 0)
         return -1;
+    buf_auto_t path = BUF_INIT;
+    buf_printf(&path, "%s/name", agent->options->data_dir);
+    if (names.last[0] == '\0' && names.has_records)
+        read_name_file(buf_text(&path), &names);
     const bool differs = names.last[0] != '\0' && strcmp(names.last, agent->name) != 0;
     if (differs && agent->options->name == NULL) {
         agent_log("the host is named %s, but the node keeps its name %s; use --name to change it",
@@ -90,6 +125,7 @@ int node_name_restore(struct agent *agent, struct error *error)
     }
     (void)snprintf(agent->cluster->first_name, sizeof(agent->cluster->first_name), "%s",
                    names.first[0] != '\0' ? names.first : agent->name);
+    write_name_file(buf_text(&path), agent->name, agent->cluster->first_name);
     return 0;
 }
 
