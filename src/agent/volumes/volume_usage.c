@@ -52,6 +52,8 @@ static json_t *add(const struct volume_usage *volume_usage, json_t *list, const 
                                   json_integer(size.is_incomplete
                                                    ? MODEL_COPY_UNKNOWN
                                                    : (json_int_t)size.changed_wall_ms));
+    if (manifest.nodes[0] != 0 && !manifest.stale && !manifest.released)
+        (void)json_object_set_new(item, "lastBound", json_true());
     if (since_seconds == 0)
         (void)json_object_set_new(
             item, "diskBytes",

@@ -19,7 +19,10 @@ static bool is_being_reclaimed(const json_t *volume)
 static bool is_newest_copy(struct model_copy_choice *choice, const json_t *backup,
                            const json_t *volume)
 {
-    const struct model_copy copy = {.position = (uint64_t)field_number(volume, "changedMs", 0)};
+    struct model_copy copy = {.position = (uint64_t)field_number(volume, "changedMs", 0)};
+    /* The times of files come from the host's clock, which may have been behind the cluster's. */
+    if (field_true(volume, "lastBound") && copy.position <= choice->chosen.position)
+        copy.position = choice->chosen.position + 1;
     return json_equal(field_at(volume, "claim"), field_at(backup, "source")) &&
            !is_being_reclaimed(volume) && model_copy_choose(choice, copy) == MODEL_COPY_NEWER;
 }

@@ -32,7 +32,7 @@ struct api_volume_assignment; /* See api/adopt.h. */
 struct api_host_volumes {
     /* Measures the disk usage of the PVC volumes on this node. Calls `done` exactly once, from the
      * event loop, and passes it ownership of this object: {"node", "volumes": [{"name", "claim",
-     * "size", "bytes", "diskBytes", "changedMs", "incomplete", "state", "reason",
+     * "size", "bytes", "diskBytes", "changedMs", "lastBound", "incomplete", "state", "reason",
      * "reclaimPolicy"}], "discarded": [... "since"], "replicated": {NAME: {"claim", "changedMs"}},
      * "availableBytes", "filesystem": {"capacityBytes", "usedBytes"}}. */
     void (*measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
