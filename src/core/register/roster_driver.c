@@ -355,8 +355,8 @@ static void list_keys(struct registers *registers)
 }
 
 /* Returns true if this node drives roster changes (proto/registers.md 4.3). The first live voter
- * does. So does a voter that leaves or stops, because the others may not know that. Two
- * concurrent drivers are safe. */
+ * with a working disk does. So does a voter that leaves or stops, because the others may not know
+ * that. Two concurrent drivers are safe. */
 static bool drives(const struct registers *registers, const struct register_member *members,
                    size_t members_count)
 {
@@ -367,7 +367,8 @@ static bool drives(const struct registers *registers, const struct register_memb
             return true;
     for (size_t i = 0; i < roster->voters_count; i++)
         for (size_t j = 0; j < members_count; j++)
-            if (members[j].node == roster->voters[i] && members[j].live)
+            if (members[j].node == roster->voters[i] && members[j].live &&
+                members[j].handicap != REGISTER_STOPPING)
                 return members[j].node == registers->config.node;
     return false;
 }

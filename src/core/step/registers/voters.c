@@ -1,8 +1,8 @@
 #include "voters.h"
 
-#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
+#include "placement/health.h"
 #include "shoal/majority.h"
 
 /* A voter is replaced after being down for this long, which outlasts a reboot. */
@@ -11,12 +11,19 @@
  */
 #define VOTER_CATCH_UP_MS 30000
 
-static bool has_not_ready_taint(const struct wire_member *record)
+/* A voter whose runtime is stuck still votes. The only voter cannot hand over without its disk. */
+static enum register_handicap handicap_of(const struct core *core, const struct member_view *view,
+                                          bool votes)
 {
-    for (size_t i = 0; i < record->taints_count; i++)
-        if (bytes_equal_string(record->taints[i].name, "node.kubernetes.io/not-ready"))
-            return true;
-    return false;
+    const enum node_fault fault = place_health_of(view->record).fault;
+    if (!votes && fault != NODE_HEALTHY)
+        return REGISTER_STOPPING;
+    if (votes && view->self && core->shutdown.step == SHUTDOWN_MOVING_VOTE)
+        return REGISTER_STOPPING;
+    if (fault >= NODE_STATE_DISK_FAILED && registers_roster(core->registers)->voters_count > 1)
+        return REGISTER_STOPPING;
+    return view->record->unschedulable || fault == NODE_RUNTIME_STUCK ? REGISTER_CORDONED
+                                                                      : REGISTER_FIT;
 }
 
 static struct register_member describe_member(const struct core *core,
@@ -26,22 +33,16 @@ static struct register_member describe_member(const struct core *core,
     const struct bytes zone = view->record->zone;
     const bool live = is_live_status(view->status);
     const bool votes = register_roster_is_voter(registers_roster(core->registers), view->node);
-    struct register_member member = {
+    return (struct register_member){
         .node = view->node,
         .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
         .live = live,
         .stable = view->status == MEMBER_ALIVE && for_ms >= VOTER_STABLE_MS,
         .gone = view->status == MEMBER_LEFT || (live && leaving_is_announced(view->record)) ||
                 (!live && votes && swim_has_successor(core, view, VOTER_STABLE_MS)),
+        .handicap =
+            !live && for_ms >= VOTER_ABSENT_MS ? REGISTER_ABSENT : handicap_of(core, view, votes),
     };
-    if (!live && for_ms >= VOTER_ABSENT_MS)
-        member.handicap = REGISTER_ABSENT;
-    else if (votes ? view->self && core->shutdown.step == SHUTDOWN_MOVING_VOTE
-                   : has_not_ready_taint(view->record))
-        member.handicap = REGISTER_STOPPING;
-    else if (view->record->unschedulable)
-        member.handicap = REGISTER_CORDONED;
-    return member;
 }
 
 /* The only voter may have the only copy of a write. And no lease is renewed while its vote moves to

@@ -7,6 +7,7 @@
 #include "base/prng.h"
 #include "cluster.h"
 #include "shoal/majority.h"
+#include "shoal/problems.h"
 #include "shoal/shutdown.h"
 #include "shoal/volume_moves.h"
 
@@ -358,6 +359,7 @@ END_TEST
 static void set_metadata(size_t peer, bool is_cordoned, bool is_unhealthy)
 {
     struct wire_taint taint = {.name = bytes_of_string("node.kubernetes.io/not-ready"),
+                               .value = bytes_of_string("RuntimeStuck"),
                                .effect = bytes_of_string("NoSchedule")};
     struct core_member self;
     buf_auto_t encoded = BUF_INIT;
@@ -397,6 +399,34 @@ START_TEST(a_handover_survives_a_partition)
     cluster_run(&c, 30000);
     ck_assert(core_is_voter(c.peers[0].core) != core_is_voter(c.peers[1].core));
     ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
+    ck_assert_int_eq(create_register(1), ERROR_CONFLICT);
+}
+END_TEST
+
+static void report_fault(size_t peer, const char *reason)
+{
+    const struct core_problem problem = core_problem_of(reason, PROBLEM_ERROR, "it fails");
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
+    cluster_run(&c, 30000);
+}
+
+START_TEST(a_voter_with_a_failed_disk_is_replaced)
+{
+    start(4);
+    ck_assert_int_eq(create_register(0), ERROR_NONE);
+    c.peers[_i].disk_stuck = true;
+    report_fault((size_t)_i, "DiskFailed");
+    cluster_kill(&c, (size_t)(_i + 1) % 4);
+    ck_assert_int_eq(create_register((size_t)(_i + 2) % 4), ERROR_CONFLICT);
+}
+END_TEST
+
+START_TEST(the_only_voter_hands_over_if_its_runtime_is_stuck)
+{
+    start(2);
+    ck_assert_int_eq(create_register(0), ERROR_NONE);
+    report_fault(0, "RuntimeStuck");
+    cluster_kill(&c, 0);
     ck_assert_int_eq(create_register(1), ERROR_CONFLICT);
 }
 END_TEST
@@ -443,6 +473,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_handover_survives_a_partition, 0, 12);
     tcase_add_loop_test(tcase, a_shutdown_hands_over_the_vote, 0, 2);
     tcase_add_loop_test(tcase, a_cordon_moves_the_vote_only_to_a_fit_node, 0, 3);
+    tcase_add_loop_test(tcase, a_voter_with_a_failed_disk_is_replaced, 0, 4);
+    tcase_add_test(tcase, the_only_voter_hands_over_if_its_runtime_is_stuck);
     tcase_add_test(tcase, a_dead_node_does_not_reduce_the_voters);
     tcase_add_loop_test(tcase, only_two_nodes_get_a_notice, 1, 4);
     suite_add_tcase(suite, tcase);

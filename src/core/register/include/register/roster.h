@@ -71,7 +71,7 @@ uint32_t register_quorum_count(uint32_t mask);
 enum register_handicap {
     REGISTER_FIT,
     REGISTER_CORDONED,
-    REGISTER_STOPPING, /* Only the voter itself knows this. Also an unhealthy non-voter. */
+    REGISTER_STOPPING, /* Only the voter itself knows this. Also an unhealthy member. */
     REGISTER_ABSENT,   /* Down for longer than a reboot takes. */
 };
 
