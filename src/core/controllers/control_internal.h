@@ -890,6 +890,9 @@ void object_submit_if_current(const struct reconcile_context *ctx,
                               const struct store_object *object, const json_t *document);
 
 /* ---- lifecycle/assign.c */
+/* Returns why the state of this node keeps it from accepting the pod, or NULL. */
+const char *assign_obstacle(const struct reconcile_context *ctx, const struct model_workload *spec,
+                            uint32_t ordinal);
 /* Admits a new pod of the template to this node; nothing else creates assignments. It checks the
  * pod as webhooks mutated it: eligibility, anti-affinity, volumes and resources. The pod starts
  * when it is due and its assignment is durable. Returns false, after declining if requested, if a

@@ -51,22 +51,27 @@ static bool is_exempt_from_pressure(const struct reconcile_context *ctx,
            volumes_binding(ctx->view, place.pvc, &binding);
 }
 
+const char *assign_obstacle(const struct reconcile_context *ctx, const struct model_workload *spec,
+                            uint32_t ordinal)
+{
+    if (node_health(ctx->view, ctx->control->config.node).fault != NODE_HEALTHY)
+        return "the node is not ready";
+    if (disk_is_stuck(ctx))
+        return DISK_STUCK_REASON;
+    return ctx->view->pressure == NULL || is_exempt_from_pressure(ctx, spec, ordinal)
+               ? NULL
+               : ctx->view->pressure;
+}
+
 /* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
 static bool reserve(const struct reconcile_context *ctx, const struct model_workload *spec,
                     uint32_t ordinal, const uint8_t pod_uid[static 16], bool force,
                     char ret_reason[static PLACE_REASON_BYTES])
 {
     struct control *control = ctx->control;
-    if (node_health(ctx->view, control->config.node).fault != NODE_HEALTHY) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "the node is not ready");
-        return false;
-    }
-    if (disk_is_stuck(ctx)) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", DISK_STUCK_REASON);
-        return false;
-    }
-    if (ctx->view->pressure != NULL && !is_exempt_from_pressure(ctx, spec, ordinal)) {
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", ctx->view->pressure);
+    const char *obstacle = assign_obstacle(ctx, spec, ordinal);
+    if (obstacle != NULL) {
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", obstacle);
         return false;
     }
     if (!place_allocator_admit(&control->allocator, pod_uid, spec, force, ret_reason))

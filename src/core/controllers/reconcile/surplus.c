@@ -10,6 +10,8 @@
 #define MAKE_ROOM_MS 1000
 /* Retry delay if an adopted Pod cannot be deleted, such as when this node's clock is ahead. */
 #define DELETE_RETRY_MS 1000
+/* How often an old pod is considered again while no node would accept its replacement. */
+#define IRREPLACEABLE_MS 2000
 
 struct surplus_check {
     const struct reconcile_context *ctx;
@@ -74,6 +76,37 @@ static bool is_unwanted(const struct surplus_check *check, const struct pod_info
            blocks_its_repair(check, own);
 }
 
+static bool has_peer_without_pressure(const struct reconcile_context *ctx,
+                                      const struct model_workload *spec)
+{
+    for (size_t i = 0; i < ctx->view->members_count; i++) {
+        const struct control_member *member = &ctx->view->members[i];
+        struct wire_node_status space;
+        const struct wire_node_status *status =
+            store_node_status_transient(ctx->view->store, member->node, &space);
+        if (member->node != ctx->control->config.node &&
+            (status == NULL || status->pressure.size_bytes == 0) &&
+            place_eligible(spec, member->record) == PLACE_ELIGIBLE)
+            return true;
+    }
+    return false;
+}
+
+/* Under disk pressure, a pod that is not Ready stops anyway, which may free space. */
+static bool can_be_replaced(const struct surplus_check *check, const struct pod_info *own)
+{
+    const struct reconcile_context *ctx = check->ctx;
+    struct control_workload *workload = check->workload;
+    const char *obstacle = assign_obstacle(ctx, workload->spec, check->ordinal);
+    if (obstacle == NULL || obstacle != ctx->view->pressure)
+        return obstacle == NULL;
+    const bool is_pinned = workload->controller->per_node || workload->controller->standalone;
+    if (!own->ready || (!is_pinned && has_peer_without_pressure(ctx, workload->spec)))
+        return true;
+    workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + IRREPLACEABLE_MS);
+    return false;
+}
+
 /* Returns false while an unwanted pod has to stay. */
 static bool may_stop_now(const struct surplus_check *check, const struct pod_info *own,
                          struct control_pod *pod)
@@ -89,8 +122,7 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
     if (pod->state == POD_ASSIGNED || (check->slot->serves && check->slot->kept != own))
         return true;
     /* The slot goes down, so its replacement must be able to start. */
-    return !ctx->view->leaving && !disk_is_stuck(ctx) &&
-           node_health(ctx->view, own->node).fault == NODE_HEALTHY &&
+    return !ctx->view->leaving && can_be_replaced(check, own) &&
            (ctx->view->may_heal || !workload->controller->per_node) &&
            workload_has_reached(ctx, workload, deaths_pause_end(workload, now_boot_ms)) &&
            (!workload->controller->standalone ||

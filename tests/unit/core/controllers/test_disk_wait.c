@@ -81,6 +81,23 @@ START_TEST(a_rollout_waits_for_a_stuck_disk_without_loss)
 }
 END_TEST
 
+START_TEST(a_rollout_stops_no_pod_until_a_node_has_space)
+{
+    apply(4, 1);
+    world_run(&world, 500);
+    for (size_t i = 0; i < 4; i++)
+        world_press(&world, i, "its disk is full");
+    world_run(&world, 500);
+    world_watch(&world);
+    apply(4, 2);
+    world_run(&world, 20000);
+    ck_assert_uint_eq(world.ready_min, 4);
+    world_press(&world, (size_t)_i, NULL);
+    world_run(&world, 20000);
+    ck_assert_uint_eq(world_count(&world, 2, (size_t)_i).ready, 4);
+}
+END_TEST
+
 /* With all disks stuck, no pod starts or stops. Scheduling resumes as soon as they recover. */
 START_TEST(slots_declined_for_the_disk_are_accepted_when_it_recovers)
 {
@@ -173,6 +190,7 @@ int main(void)
     tcase_add_test(tcase, a_rollout_waits_for_a_stuck_disk_without_loss);
     tcase_add_test(tcase, slots_declined_for_the_disk_are_accepted_when_it_recovers);
     tcase_add_test(tcase, slots_declined_for_the_disk_are_rescheduled_when_it_recovers);
+    tcase_add_loop_test(tcase, a_rollout_stops_no_pod_until_a_node_has_space, 0, 4);
     tcase_add_test(tcase, scaling_down_and_stopping_need_no_disk);
     tcase_add_test(tcase, a_gang_does_not_start_while_a_slot_is_released_for_the_disk);
     suite_add_tcase(suite, tcase);
