@@ -190,6 +190,9 @@ bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv)
         .claim_name = model_decode_text(&decoder, claim, "name"),
         .claim_uid = model_decode_text(&decoder, claim, "uid"),
     };
+    /* Its node sets the capacity, and raises it toward any request once the space exists. */
+    if (ret_pv->is_provisioned && model_volume_capacity(json) != NULL)
+        ret_pv->size_bytes = UINT64_MAX;
     decode_node_selector(&decoder, field_at(spec, "nodeAffinity.required"), ret_pv);
     return end_pv(&decoder, ret_pv);
 }

@@ -227,11 +227,9 @@ json_t *model_volume_capacity(const json_t *volume)
     return json_object_get(field_at(volume, "metadata.annotations"), MODEL_ANNOTATION_CAPACITY);
 }
 
-/* spec.capacity is never lowered, because the volume must still match its PVC. */
 bool model_volume_set_capacity(json_t *volume, uint64_t size_bytes)
 {
     char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
-    uint64_t spec_bytes = 0;
     json_t *metadata = json_object_get(volume, "metadata");
     if (size_bytes == 0) {
         json_t *annotations = json_object_get(metadata, "annotations");
@@ -243,9 +241,7 @@ bool model_volume_set_capacity(json_t *volume, uint64_t size_bytes)
     json_auto_t *size = json_string(model_quantity_format_whole(size_bytes, text));
     if (json_equal(size, model_volume_capacity(volume)))
         return false;
-    (void)model_quantity_parse_whole(field_text(volume, "spec.capacity.storage"), &spec_bytes);
-    if (size_bytes > spec_bytes)
-        (void)json_object_set(field_at(volume, "spec.capacity"), "storage", size);
+    (void)json_object_set(field_at(volume, "spec.capacity"), "storage", size);
     json_auto_t *patch = json_pack("{s:{s:O}}", "annotations", MODEL_ANNOTATION_CAPACITY, size);
     return json_object_update_recursive(metadata, patch) == 0;
 }

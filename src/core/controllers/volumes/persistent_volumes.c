@@ -116,8 +116,7 @@ static boot_ms_t update_volume(const struct object_view *view, const struct obje
     json_t *spec = json_object_get(volume, "spec");
     if (json_object_get(spec, "csi") == NULL || model_volume_is_external(volume))
         return BOOT_MS_NEVER;
-    /* A node that reports the capacity raises it once the space exists. */
-    const bool grows = model_volume_capacity(volume) == NULL && has_outgrown(pvc, pv);
+    const bool grows = has_outgrown(pvc, pv);
     const bool lacks_node = binding->node != 0 && json_object_get(spec, "nodeAffinity") == NULL;
     if (!grows && !lacks_node)
         return BOOT_MS_NEVER;

@@ -294,6 +294,24 @@ START_TEST(the_first_pod_chooses_the_node_of_its_reserved_volumes)
 }
 END_TEST
 
+START_TEST(a_lowered_capacity_still_matches_the_request)
+{
+    const struct model_claim claim = {.class = "", .volume = "v", .size_bytes = 1 << 30};
+    struct model_pv pv;
+    size_t size_bytes = 0;
+    json_auto_t *volume =
+        json_pack("{s:{s:s}, s:{s:{s:s}, s:{s:s}}}", "metadata", "name", "v", "spec", "capacity",
+                  "storage", "1Gi", "csi", "driver", MODEL_VOLUME_DRIVER);
+    ck_assert(model_volume_set_capacity(volume, 1 << 20));
+    ck_assert_str_eq(field_text(volume, "spec.capacity.storage"), "1Mi");
+    char *body = model_dump_generated(volume, &size_bytes);
+    ck_assert(model_pv_decode((struct bytes){(const uint8_t *)body, size_bytes}, &pv));
+    ck_assert(model_pv_fits(&pv, &claim, &(struct model_key){.name = "a"}, ""));
+    model_pv_fini(&pv);
+    mem_free(body);
+}
+END_TEST
+
 START_TEST(a_class_provisions_only_in_its_topology)
 {
     put_class("zone",
@@ -522,6 +540,7 @@ int main(void)
                         COUNT(reassignments));
     tcase_add_test(tcase, a_lapsed_reservation_does_not_mark_the_volume);
     tcase_add_loop_test(tcase, a_claim_does_not_change_the_volume_of_another_claim, 0, 2);
+    tcase_add_test(tcase, a_lowered_capacity_still_matches_the_request);
     tcase_add_test(tcase, a_class_provisions_only_in_its_topology);
     tcase_add_test(tcase, a_claim_that_no_node_could_have_stays_pending);
     tcase_add_test(tcase, an_unused_volume_grows_and_is_deleted_with_its_claim);
