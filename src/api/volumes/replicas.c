@@ -118,9 +118,10 @@ json_t *replicas_status(struct api *api, const struct core_object *pvc,
     }
     return json_pack("{s:I, s:I, s:s, s:I, s:o, s:s*, s:o*}", "wanted", (json_int_t)plan.replicas,
                      "intervalMs", (json_int_t)plan.interval_ms, "failover",
-                     binding->leased ? "automatic" : "manual", "epoch", (json_int_t)binding->epoch,
-                     "replicas", list_replicas(api, pvc, binding, &plan), "problem", problem,
-                     "lastFailover", present_last_failover(api, pvc));
+                     binding->leased && plan.fails_over ? "automatic" : "manual", "epoch",
+                     (json_int_t)binding->epoch, "replicas",
+                     list_replicas(api, pvc, binding, &plan), "problem", problem, "lastFailover",
+                     present_last_failover(api, pvc));
 }
 
 /* ---- Metrics */

@@ -409,13 +409,23 @@ bool control_volume_has_newer_orphan(const struct control_view *view, const char
     return true;
 }
 
+static bool is_failover_automatic(const struct store *store, const struct store_object *pvc)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_replication plan;
+    const struct store_object *object =
+        model_replication_key(pvc->key, pvc->uid, key) ? store_object(store, key) : NULL;
+    return object == NULL || !model_replication_read(object->body, &plan) || plan.fails_over;
+}
+
 /* Appends what happens next to a pod whose volumes are on a node that is down. */
 static void explain_absence(const struct control_view *view, const struct volume_constraints *place,
                             struct buf *why)
 {
     struct replica_search search;
     char time[TIMESTAMP_TEXT_BYTES_MAX];
-    buf_append_text(why, ", which is down; ");
+    buf_append_text(why, member_of(view, place->node) == NULL ? ", which is down; "
+                                                              : ", whose disk has failed; ");
     if (control_volume_has_newer_orphan(view, place->pvc->key, why))
         return;
     search_replicas(view, place->pvc, &search);
@@ -427,7 +437,7 @@ static void explain_absence(const struct control_view *view, const struct volume
         buf_printf(
             why, "%s has a replica from %s, which %s", search.newest.node_name,
             timestamp_format(search.newest.instant_wall_ms, time),
-            place->fails_over
+            place->fails_over && is_failover_automatic(view->store, place->pvc)
                 ? "is promoted automatically if it is recent enough and the pod may run there"
                 : "`shoal volume failover` promotes");
 }
@@ -437,7 +447,8 @@ bool volumes_why(const struct control_view *view, const struct model_workload *s
 {
     struct volume_constraints place;
     volume_constraints(view, spec, ordinal, &place);
-    bool away = place.node != 0 && member_of(view, place.node) == NULL;
+    bool away = place.node != 0 && (member_of(view, place.node) == NULL ||
+                                    node_health(view, place.node).fault == NODE_DISK_FAILED);
     if (!place.nowhere && !away)
         return false;
     buf_append_text(why, place.reason);

@@ -86,7 +86,7 @@ bool failover_has_successor(const struct reconcile_context *ctx, const char *cla
 {
     struct volume_group *group = group_find(ctx->control, ctx->view, claim_key);
     struct failover_choice choice = {.fits = false};
-    if (group != NULL && group->fails_over && group->obstacle[0] == '\0')
+    if (group != NULL && group->obstacle[0] == '\0')
         failover_choose(ctx->control, ctx->view, group, 0, &choice);
     for (size_t i = 0; choice.fits && i < group->count; i++) {
         const struct group_volume *member = &group->volumes[i];

@@ -29,14 +29,18 @@ static int check_nodes(const struct control_view *view, const struct volume_grou
 {
     for (size_t i = 0; i < group->count; i++) {
         const struct model_binding *binding = &group->volumes[i].binding;
-        if (binding->node != to && !binding->promoting && member_of(view, binding->node) != NULL &&
-            !(binding->leased && node_health(view, binding->node).evacuates))
-            return error_set(
-                error, ERROR_CONFLICT,
-                "node %s, which has the data of PVC %.100s, is up: `shoal volume move` "
-                "moves it without losing anything. If the data is lost there, turn that node off "
-                "first",
-                binding->node_name, name_of(&group->volumes[i]));
+        const struct place_health health = node_health(view, binding->node);
+        if (binding->node == to || binding->promoting || member_of(view, binding->node) == NULL ||
+            (binding->leased && health.evacuates))
+            continue;
+        return error_set(error, ERROR_CONFLICT,
+                         "node %s, which has the data of PVC %.100s, is up: %s", binding->node_name,
+                         name_of(&group->volumes[i]),
+                         health.fault == NODE_DISK_FAILED
+                             ? "its disk has failed, but it has not given up the volume. Try again "
+                               "in half a minute, or turn that node off first"
+                             : "`shoal volume move` moves it without losing anything. If the data "
+                               "is lost there, turn that node off first");
     }
     return 0;
 }

@@ -161,12 +161,21 @@ bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot
     return is_leased && volume->stored_idle_id == volume->idle_id;
 }
 
-static bool wants_lease(const struct control *control, const struct tracked_volume *volume)
+/* A volume on a failed disk gets a lease even if its failover is manual. The lease's expiry proves
+ * that the pods are gone, so that the node need not be powered off. */
+static bool is_on_failed_disk(const struct control_view *view, const struct tracked_volume *volume)
 {
-    if (control->replication->is_stopping && volume->idle_id == 0)
+    const struct place_health health = node_health(view, volume->claim.binding.node);
+    return health.evacuates && health.fault == NODE_DISK_FAILED;
+}
+
+static bool wants_lease(const struct reconcile_context *ctx, const struct tracked_volume *volume)
+{
+    if (ctx->control->replication->is_stopping && volume->idle_id == 0)
         return false;
     if (volume->plan.node != 0)
-        return volume->plan.fails_over;
+        return volume->plan.fails_over ||
+               (is_on_failed_disk(ctx->view, volume) && !may_be_written(ctx, volume));
     return volume->claim_state != CLAIM_BOUND && tenure_is_fenced(volume);
 }
 
@@ -174,7 +183,7 @@ static void note_write(const struct reconcile_context *ctx, struct tracked_volum
 {
     if (!tenure_is_fenced(volume))
         volume->fenced_disk_sequence = ctx->view->disk_requested;
-    bool is_leased = volume->claim.binding.leased || wants_lease(ctx->control, volume);
+    bool is_leased = volume->claim.binding.leased || wants_lease(ctx, volume);
     tenure_set(volume, is_leased ? TENURE_LEASED : TENURE_HELD);
     volume->until_boot_ms =
         max_u64(volume->until_boot_ms, volume->read_boot_ms + LEASE_MS - LEASE_DRIFT_MS);
@@ -199,7 +208,8 @@ static void note_plan(const struct reconcile_context *ctx, struct tracked_volume
 bool fencing_can_yield(const struct control_view *view, const struct tracked_volume *volume)
 {
     return volume->claim.binding.leased ||
-           (volume->plan.fails_over && volume->planned_disk_sequence != 0 &&
+           ((volume->plan.fails_over || is_on_failed_disk(view, volume)) &&
+            volume->planned_disk_sequence != 0 &&
             view->disk_reached >= volume->planned_disk_sequence);
 }
 
@@ -213,7 +223,7 @@ static bool next_leased(const struct reconcile_context *ctx, const struct tracke
     const bool is_stored = ctx->view->disk_reached >= volume->fenced_disk_sequence ||
                            (node_health(ctx->view, binding->node).evacuates &&
                             fencing_can_yield(ctx->view, volume) && !may_be_written(ctx, volume));
-    return wants_lease(ctx->control, volume) &&
+    return wants_lease(ctx, volume) &&
            (binding->leased || (volume->tenure == TENURE_LEASED && is_stored));
 }
 
@@ -236,7 +246,7 @@ static void extend(const struct reconcile_context *ctx, struct tracked_volume *v
     char name[MODEL_BINDING_REGISTER_BYTES];
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (extension->ballot.counter == 0 || extension->ticket != 0 ||
-        !(tenure_is_fenced(volume) || wants_lease(ctx->control, volume)) ||
+        !(tenure_is_fenced(volume) || wants_lease(ctx, volume)) ||
         now_boot_ms < extension->due_boot_ms || is_yielding(ctx, volume))
         return;
     bool has_pods = fencing_has_pods(ctx->control, volume);
@@ -262,7 +272,7 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
     struct model_binding binding = volume->claim.binding;
     bool is_renewed = tenure_is_confirmed(volume) && last->result == CONTROL_REGISTER_WRITTEN;
     bool is_fresh_read = !last->is_write && volume->sequence != 0;
-    bool wants = wants_lease(ctx->control, volume);
+    bool wants = wants_lease(ctx, volume);
     bool is_outdated = volume->stored_idle_id != (binding.leased ? volume->idle_id : 0) ||
                        binding.leased != next_leased(ctx, volume) ||
                        (wants && volume->tenure == TENURE_HELD) || needs_new_time(ctx, volume);
