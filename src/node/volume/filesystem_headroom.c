@@ -1,4 +1,6 @@
 /* Frees the space in a dedicated file system that a snapshot or a restore needs (docs/adr/0266). */
+#include <fcntl.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/minmax.h"
@@ -89,6 +91,44 @@ uint64_t volume_fs_prepare_snapshot(const char *data_dir, uint64_t id, uint64_t 
 
 /* ---- Restores */
 
+/* An attribute of an image that has shrunk for a restore. */
+#define LOAN_ATTRIBUTE "trusted.shoal.loan"
+
+struct loan {
+    uint64_t size_bytes, host_free_bytes; /* Before the restore. */
+    uint64_t borrower_id;                 /* 0 until that file system exists. */
+};
+
+static void record_loan(int fs_fd, struct loan loan)
+{
+    struct loan earlier;
+    fd_auto_t fd = openat(fs_fd, FS_IMAGE, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fgetxattr(fd, LOAN_ATTRIBUTE, &earlier, sizeof(earlier)) == sizeof(earlier))
+        loan.size_bytes = max_u64(loan.size_bytes, earlier.size_bytes);
+    (void)fsetxattr(fd, LOAN_ATTRIBUTE, &loan, sizeof(loan), 0);
+}
+
+void volume_fs_recall_loan(int volumes_fd, int fs_fd)
+{
+    struct loan loan;
+    struct stat image;
+    struct space host;
+    fd_auto_t fd = openat(fs_fd, FS_IMAGE, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    if (fgetxattr(fd, LOAN_ATTRIBUTE, &loan, sizeof(loan)) != sizeof(loan) ||
+        volume_fs_stat_image(volumes_fd, loan.borrower_id, &image) == 0 || fstat(fd, &image) < 0 ||
+        space_of_fd(fd, &host) < 0)
+        return;
+    const uint64_t old_bytes = (uint64_t)image.st_size;
+    const uint64_t kept_bytes = min_u64(loan.host_free_bytes / 2 + MIB, host.free_bytes);
+    const uint64_t new_bytes =
+        min_u64(loan.size_bytes, (old_bytes + host.free_bytes - kept_bytes) / MIB * MIB);
+    if (old_bytes >= loan.size_bytes)
+        (void)fremovexattr(fd, LOAN_ATTRIBUTE);
+    else if (new_bytes > old_bytes &&
+             fallocate(fd, 0, image.st_size, (off_t)(new_bytes - old_bytes)) == 0)
+        (void)fsync(fd);
+}
+
 /* Gives up to `wanted_bytes` to the host, and returns how much. Pods keep some space. Btrfs moves
  * whole block groups, so it may need more than that. */
 static uint64_t lend_space(int fs_fd, struct volume_fs_usage usage, uint64_t wanted_bytes)
@@ -133,9 +173,12 @@ bool volume_fs_create_replacement(const char *data_dir, int volumes_fd, int dir_
     const uint64_t wanted_bytes = replacement_bytes(sizing, usage);
     uint64_t size_bytes =
         min_u64(wanted_bytes, space_available_bytes(&host, SPACE_COPIES) / MIB * MIB);
+    record_loan(fs_fd, (struct loan){usage.size_bytes, host.free_bytes, 0});
     size_bytes += lend_space(fs_fd, usage, wanted_bytes - size_bytes);
     const bool is_created = size_bytes >= SLACK_BYTES &&
                             volume_fs_create(volumes_fd, dir_fd, size_bytes, &ERROR_INIT) == 0;
+    record_loan(fs_fd,
+                (struct loan){usage.size_bytes, host.free_bytes, volume_fs_of(dir_fd, DATA)});
     volume_fs_unlock(fs_fd);
     return is_created;
 }

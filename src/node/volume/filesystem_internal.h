@@ -39,6 +39,9 @@ int volume_fs_release(int volumes_fd, const char *parent, const char *name);
  * host lacks the space, that file system shrinks. Returns false if it has created nothing. */
 bool volume_fs_create_replacement(const char *data_dir, int volumes_fd, int dir_fd,
                                   struct volume_sizing sizing);
+/* After a restore that has failed, gives the image its space back, regardless of the disk's
+ * reserve. `volume_fs_reserve` then extends the file system. */
+void volume_fs_recall_loan(int volumes_fd, int fs_fd);
 
 /* ---- filesystem_size.c */
 

@@ -108,6 +108,7 @@ int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_reque
     int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, error);
     if (fs_fd < 0)
         return -1;
+    volume_fs_recall_loan(volumes_fd, fs_fd);
     int result = maintain(fs_fd, request, ret_usage, error);
     volume_fs_unlock(fs_fd);
     return result;

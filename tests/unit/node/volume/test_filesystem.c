@@ -353,9 +353,12 @@ START_TEST(a_restore_borrows_the_reservation_on_a_full_host)
     ck_assert_uint_lt(volume_fs_capacity(300 * MIB, maintain(id, 300 * MIB).size_bytes), 300 * MIB);
     volume_forget_received("a");
     volume_fs_close_all("a");
-    shell("mount -o remount,size=3g . && flock " IMAGES "/*/btrfs.img true");
+    shell("flock " IMAGES "/*/btrfs.img true");
+    shell("for i in $(seq 100); do test $(df -m --output=avail . | tail -1) -gt 300 && break; "
+          "sleep .1; done");
     OK(volume_fs_open_all("a", &error));
     ck_assert_uint_eq(digest_of(VOLUME), digest);
+    /* The restore has failed, and the host is as full as before. */
     ck_assert_uint_eq(maintain(id, 300 * MIB).size_bytes, 931 * MIB);
 }
 END_TEST
@@ -449,6 +452,36 @@ START_TEST(a_refresh_reads_only_the_extents_that_changed)
         OK(refresh(&scanned_bytes));
         ck_assert_msg(digest_of(REPLICA) == digest_of(VOLUME), "missed: %s", changes[i]);
         ck_assert_msg(scanned_bytes < MIB / 4, "read too much: %s", changes[i]);
+    }
+}
+END_TEST
+
+/* Things after which Btrfs might overwrite a block in place. NULL stands for a remount. */
+static const char *const interludes[] = {
+    NULL,
+    "cd " VOLUME " && rm big && fallocate -l 8M big",
+    "cd " VOLUME " && cp --reflink big clone && mv clone big",
+    "btrfs -q balance start --full-balance " VOLUME " >/dev/null", /* As when it shrinks. */
+    "btrfs -q filesystem resize -100M " VOLUME "/..", /* A shrink that was interrupted. */
+};
+
+START_TEST(no_overwrite_is_missed_after_the_last_snapshot_is_gone)
+{
+    uint64_t scanned_bytes = 0, id = create_volume(100 * MIB);
+    for (int i = 0; i < 4; i++) {
+        if (i == 1 && interludes[_i] != NULL)
+            shell(interludes[_i]);
+        if (interludes[_i] == NULL) {
+            volume_fs_close_all("a");
+            shell("flock " IMAGES "/*/btrfs.img true");
+        }
+        ck_assert_uint_eq(maintain(id, MIB).size_bytes, 481 * MIB);
+        shell("python3 -Sc 'import mmap, os; f = os.open(\"" VOLUME "/big\", os.O_RDWR); "
+              "os.pwrite(f, os.urandom(9), 1 << 20); mmap.mmap(f, 0)[:9] = os.urandom(9)'");
+        OK(refresh(&scanned_bytes));
+        ck_assert_uint_eq(digest_of(REPLICA), digest_of(VOLUME));
+        ck_assert(volume_fs_settle("a", id, &never));
+        OK(volume_fs_flush("a", id, &error));
     }
 }
 END_TEST
@@ -604,6 +637,8 @@ int main(void)
         tcase_add_test(tcase, a_snapshot_fails_before_a_write_does);
         tcase_add_test(tcase, a_restore_borrows_the_reservation_on_a_full_host);
         tcase_add_test(tcase, a_refresh_reads_only_the_extents_that_changed);
+        tcase_add_loop_test(tcase, no_overwrite_is_missed_after_the_last_snapshot_is_gone, 0,
+                            sizeof(interludes) / sizeof(interludes[0]));
         tcase_add_test(tcase, the_attributes_of_btrfs_are_not_copied);
         tcase_add_test(tcase, a_block_that_is_overwritten_between_all_snapshots_is_replicated);
         tcase_add_test(tcase, a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system);
