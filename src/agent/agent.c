@@ -330,6 +330,7 @@ static void close_all(struct agent *agent)
     listeners_close(agent);
     https_close(agent);
     builds_close(agent);
+    jobs_cancel(agent->jobs);
     captures_close(agent);
     identity_close(agent);
     ingress_drain_close(agent);

@@ -113,11 +113,17 @@ static void on_jobs_closed(uv_handle_t *handle)
     mem_free(jobs);
 }
 
+void jobs_cancel(struct jobs *jobs)
+{
+    if (jobs != NULL)
+        atomic_store(&jobs->closing, true);
+}
+
 void jobs_close(struct jobs *jobs)
 {
     if (jobs == NULL)
         return;
-    atomic_store(&jobs->closing, true);
+    jobs_cancel(jobs);
     while (jobs->running_count > 0)
         (void)uv_run(jobs->loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&jobs->wakeup, on_jobs_closed);

@@ -8,9 +8,12 @@
 #include "agent_internal.h"
 #include "capture_internal.h"
 #include "dirtree/mirror.h"
+#include "jobs.h"
 #include "os/file.h"
+#include "pool/child.h"
 #include "volume/filesystem.h"
 #include "volume/import.h"
+#include "volume/volume.h"
 
 #define MEASURE_MS_MAX 2000
 /* An idle volume that is larger is read in place, although a pod that starts then fails the reader.
@@ -112,6 +115,9 @@ static int choose_for_filesystem(struct capture_tree *tree, struct error *error)
 int capture_copy_begin(struct capture_tree *tree, struct error *error)
 {
     capture_copy_drop(tree);
+    if (!volume_is_data_path(tree->agent->options->data_dir, tree->source.path) &&
+        !pool_await_path(tree->source.path, jobs_closing(tree->agent->jobs)))
+        return error_set(error, ERROR_UNAVAILABLE, "the agent is stopping");
     if (tree->source.filesystem_id == 0)
         return tree->mirror == NULL ? choose_for_directory(tree, error) : 0;
     tree->free_bytes_min =

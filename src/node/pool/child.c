@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 
 /* Includes those that were canceled, but that the kernel does not let exit. */
 #define CHILDREN_MAX 1024
+#define PATH_POLL_US 20000
 
 /* Exists until its process has been reaped. */
 struct pool_child {
@@ -108,4 +110,21 @@ void pool_children_close(const uv_loop_t *loop, int (*run)(void *context))
             free_child(child);
         }
     }
+}
+
+/* Unlike stat(2), this is not served from a cache. */
+static int query_file_system(void *path)
+{
+    return statfs(*(const char **)path, &(struct statfs){0}) < 0;
+}
+
+bool pool_await_path(const char *path, const atomic_bool *closing)
+{
+    const pid_t pid = fork_child(query_file_system, (void *)&path);
+    while (pid > 0 && waitpid(pid, NULL, WNOHANG) == 0) {
+        if (atomic_load(closing))
+            return false; /* The child is killed when this thread exits. */
+        (void)usleep(PATH_POLL_US);
+    }
+    return true;
 }

@@ -3,6 +3,8 @@
 #ifndef SHOAL_POOL_CHILD_H
 #define SHOAL_POOL_CHILD_H
 
+#include <stdatomic.h>
+#include <stdbool.h>
 #include <uv.h>
 
 struct pool_child;
@@ -16,5 +18,9 @@ struct pool_child *pool_child_start(uv_loop_t *loop, int (*run)(void *context),
 void pool_child_cancel(struct pool_child *child);
 /* Cancels the children that were started with `run`, and closes their handles. */
 void pool_children_close(const uv_loop_t *loop, int (*run)(void *context));
+/* For a thread that is about to use a path that a user supplied. Waits until its file system
+ * responds, if only with an error. Returns false if `closing` is set first. A thread that is
+ * blocked in the file system itself would keep the process from exiting. */
+bool pool_await_path(const char *path, const atomic_bool *closing);
 
 #endif
