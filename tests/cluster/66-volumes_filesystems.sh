@@ -3,12 +3,12 @@
 # shellcheck disable=SC2016 # The programs in single quotes run in the pod.
 
 # The pod adds a line to /data/log at each start. It begins with the image's /bin in the volume.
-_apply_books() { # ANNOTATIONS
+_apply_books() { # ANNOTATIONS [SIZE]
     machine_exec m1 shoal apply -f - <<YAML
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: books, annotations: {$1}}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: ${2:-10Mi}}}}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -78,6 +78,14 @@ case_only_a_capacity_that_exists_is_reported() {
     expect_soon_match 20 "the capacity" '^36Mi 36Mi$' _capacities
     machine_exec m1 shoal delete deployment/books pvc/books
     then_clean
+}
+
+case_a_first_request_that_does_not_fit_is_not_reported() {
+    _health_cluster 1 m1
+    _apply_books 'shoal.dev/filesystem: dedicated' 1500Mi
+    expect_soon 60 "the pod" _books_is m1 "btrfs start"
+    expect_soon_match 20 "the capacity" '^(1[0-3]?[0-9]{2}|[0-9]{3})Mi \1Mi$' _capacities
+    discard_cluster
 }
 
 _has_no_books() { [[ -z $(machine_exec m1 shoal get pods -l app=books -o name) ]]; }
