@@ -117,3 +117,17 @@ case_a_node_with_a_failed_disk_blocks_no_writes_and_no_manual_failover() {
     expect_soon 30 "the pod on the replica" _books_is m1 "start start"
     discard_cluster
 }
+
+case_a_volume_stays_on_a_disk_that_recovers_before_a_manual_failover() {
+    _health_cluster 3
+    _apply_books 'volume.kubernetes.io/selected-node: m2, shoal.dev/replicas: "1", shoal.dev/replication-interval: 5s'
+    expect_soon 60 "the replica" _has_replica_of_books
+    machine_exec m2 mount --bind -o ro /var/lib/shoal/volumes /var/lib/shoal/volumes
+    expect_soon_match 40 "the pod stops" 'whose disk has failed' machine_exec m1 shoal status
+    sleep 20 # The lease expires.
+    machine_exec m2 mount -o remount,bind,rw /var/lib/shoal/volumes
+    expect_soon 40 "the pod" _books_is m1 "start start"
+    expect_match "the volume" 'books +m2 +manual' "$(machine_exec m1 shoal status)"
+    expect_fail 1 machine_exec m1 shoal volume failover books --node-is-off --yes
+    discard_cluster
+}
