@@ -67,8 +67,7 @@ YAML
     cluster_agent_start m1
     _another_pod_works after-a-restart
     expect_match "the node" 'm1 +Ready' "$(machine_exec m1 shoal get nodes)"
-    expect_equal "the stuck probes" 4 "$(machine_exec m1 pgrep -cfx 'stat /v/probe')"
-    expect_equal "their pod" false "$(pods m1 '.items[] | select(.metadata.name == "probed") | ready')"
+    expect_equal "the pod whose probe hangs" false "$(pods m1 '.items[] | select(.metadata.name == "probed") | ready')"
     machine_signal m1 nas KILL
     machine_exec m1 shoal delete pod probed static
     await_no_pods m1

@@ -416,6 +416,10 @@ START_TEST(a_voter_with_a_failed_disk_is_replaced)
     ck_assert_int_eq(create_register(0), ERROR_NONE);
     c.peers[_i].disk_stuck = true;
     report_fault((size_t)_i, "DiskFailed");
+    struct core_voter voters[CORE_VOTERS_MAX];
+    ck_assert_uint_eq(core_voters(c.peers[(_i + 1) % 4].core, voters), 3);
+    for (size_t i = 0; i < 3; i++)
+        ck_assert_uint_ne(voters[i].node, c.peers[_i].node);
     cluster_kill(&c, (size_t)(_i + 1) % 4);
     ck_assert_int_eq(create_register((size_t)(_i + 2) % 4), ERROR_CONFLICT);
 }
