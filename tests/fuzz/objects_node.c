@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "dns/zone.h"
+#include "image/repair.h"
 #include "ingress/feed.h"
 #include "model/pod/config_refs.h"
 #include "objects.h"
@@ -165,9 +166,10 @@ int __wrap_host_capacity(const struct agent *agent, struct wire_resources *ret_c
     return 0;
 }
 
-WRAP(image_store_has);
-bool __wrap_image_store_has(struct image_store *store, const struct image_reference *reference,
-                            struct image_known *ret_known)
+WRAP(image_store_has_layers);
+bool __wrap_image_store_has_layers(struct image_store *store,
+                                   const struct image_reference *reference,
+                                   struct image_known *ret_known)
 {
     (void)store, (void)reference;
     *ret_known = (struct image_known){.is_pulled = false};

@@ -29,6 +29,8 @@
 #define OK(line, text) {.request = (line), .status = 200, .body = (text)}
 #define MISSING(line) {.request = (line), .status = 404, .body = "{}"}
 #define CREATES(path, name) MISSING("GET " path "/" name), OK("POST " path CREATE, "{}")
+#define NO_DISKS OK("GET /shoal/v1/volumes", "{}")
+#define NO_NODES OK("GET /api/v1/nodes", "{\"items\":[]}")
 #define LINE(key, rest) "{\"key\":\"" key "\"," rest "}\n"
 /* clang-format on */
 
@@ -55,6 +57,7 @@ START_TEST(a_pvc_waits_for_its_data_before_its_stateful_set_exists)
         OK("GET " CLAIMS "/data-db-0", "{}"),
         OK("POST " SETS CREATE, "{}"),
         OK("GET /shoal/v1/volumes", "{\"items\":[{\"node\":\"old\"},{\"node\":\"new\"}]}"),
+        NO_NODES,
         OK(PLACEMENT "old", "{\"obstacle\":\"a taint\"}"),
         OK(PLACEMENT "new", "{}"),
         {.request = OPERATION "volume?node=new",
@@ -173,8 +176,12 @@ START_TEST(an_unbound_pvc_gets_the_data_of_a_later_backup)
         OK("GET /version", "{}"),
         MISSING("GET " CLAIMS "/data"),
         OK("POST " CLAIMS CREATE "&dryRun=All", "{}"),
+        NO_DISKS,
+        NO_NODES,
     };
-    struct fake_run run = FAKE_RUN(script, "restore", "--backup", "latest", "-A", "--dry-run");
+    struct fake_run run = fake_run_list(
+        script, _i == 0 ? 6 : 8, /* Without data, no copies are compared. */
+        (const char *const[]){"restore", "--backup", "latest", "-A", "--dry-run", NULL});
     ck_assert_int_eq(run.code, 0);
     ck_assert_int_eq(strstr(run.out, "has its data") != NULL, _i);
     fake_run_fini(&run);
@@ -217,15 +224,18 @@ static const struct fake_exchange rejected_object[] = {
     OK("GET /version", "{}"), REJECTED("GET /api/v1/namespaces/a/configmaps/bad"),
     WOULD_CREATE(PVCS("a"), "data"), WOULD_CREATE(PVCS("b"), "data"),
     WOULD_CREATE(DEPLOYMENTS("b"), "web"),
+    NO_DISKS, NO_NODES,
 }, unreadable_volume[] = {
     TENANTS(""), MISSING("GET " PVCS("a") "/data"), OK(OPERATION "list", "{\"error\":\"damaged\"}\n"),
     FINDS_DATA("b"), OK("GET /version", "{}"), WOULD_CREATE(PVCS("b"), "data"),
     WOULD_CREATE(DEPLOYMENTS("b"), "web"),
+    NO_DISKS, NO_NODES,
 }, unusable_image[] = {
     TENANTS("{\"image\":\"docker.io/library/a:1\"}\n"), FINDS_DATA("a"), FINDS_DATA("b"),
     OK("GET /api/v1/nodes", "{\"items\":[]}"), OK("GET /version", "{}"),
     WOULD_CREATE(PVCS("a"), "data"), WOULD_CREATE(PVCS("b"), "data"),
     WOULD_CREATE(DEPLOYMENTS("b"), "web"),
+    NO_DISKS, NO_NODES,
 }, rejected_class[] = {
     TENANTS(LINE("addresspools.shoal.dev//pool", "\"object\":{}")), FINDS_DATA("a"), FINDS_DATA("b"),
     OK("GET /version", "{}"), REJECTED("GET /apis/shoal.dev/v1/addresspools/pool"),
@@ -258,6 +268,30 @@ START_TEST(a_failure_outside_namespaces_stops_all_workloads)
 }
 END_TEST
 
+START_TEST(the_last_volume_of_a_pvc_is_newer_whatever_its_clock_said)
+{
+#define OLD_VOLUME(fields)                                                                         \
+    "{\"items\":[{\"volumes\":[{" fields                                                           \
+    "\"name\":\"v\",\"changedMs\":1,\"claim\":\"persistentvolumeclaims/a/data\"}]}]}"
+    const struct fake_exchange script[] = {
+        OK(OPERATION "objects",
+           "{\"id\":\"01\"}\n" LINE("persistentvolumeclaims/a/data",
+                                    "\"volume\":{\"subject\":\"0a\"},\"object\":{\"metadata\":{}}")
+               DONE),
+        MISSING("GET " PVCS("a") "/data"),
+        OK(OPERATION "list", "{\"id\":\"aa\",\"selected\":true,\"time\":\"2026-01-01T00:00:00Z\","
+                             "\"source\":\"persistentvolumeclaims/a/data\"}\n" DONE),
+        OK("GET /version", "{}"),
+        WOULD_CREATE(PVCS("a"), "data"),
+        OK("GET /shoal/v1/volumes", _i == 0 ? OLD_VOLUME("") : OLD_VOLUME("\"lastBound\":true,")),
+        NO_NODES,
+    };
+    struct fake_run run = RESTORE_ALL(script);
+    ck_assert_int_eq(run.code, _i);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_copy_is_restored_from_its_own_backup_with_its_replicas)
 {
     static const struct fake_exchange script[] = {
@@ -276,6 +310,8 @@ START_TEST(a_copy_is_restored_from_its_own_backup_with_its_replicas)
              "backup\":\"01\"}},\"spec\":{}}",
          .status = 201,
          .body = "{}"},
+        NO_DISKS,
+        NO_NODES,
     };
     struct fake_run run = RESTORE_ALL(script);
     ck_assert_int_eq(run.code, 0);
@@ -353,10 +389,12 @@ static const struct fake_exchange first_run[] = {
     MISSING("GET /apis/apps/v1/namespaces/a/statefulsets/db"),
     SENDS("POST " PVCS("a") CREATE "&dryRun=All", "shoal.dev/pending-owners", 201),
     WOULD_CREATE("/apis/apps/v1/namespaces/a/statefulsets", "db"),
+    NO_DISKS, NO_NODES,
 }, copy_of_a_pvc[] = {
     OPERATED(DATA), MISSING("GET " PVCS("a") "/copy"),
     OK(OPERATION "list", "{\"id\":\"aa\",\"selected\":true}\n" DONE), OK("GET /version", "{}"),
     WOULD_CREATE(PVCS("a"), "copy"),
+    NO_DISKS,
 }, failed_secret[] = {
     OPERATED(PASSWORD), OK("GET /version", "{}"), REJECTED("GET " SECRETS "/password"),
 }, terminating_owner[] = {
@@ -789,6 +827,7 @@ int main(void)
     tcase_add_test(tcase, a_pvc_that_was_waiting_for_its_data_is_reported);
     tcase_add_loop_test(tcase, a_failure_stops_only_its_namespace, 0, 3);
     tcase_add_test(tcase, a_failure_outside_namespaces_stops_all_workloads);
+    tcase_add_loop_test(tcase, the_last_volume_of_a_pvc_is_newer_whatever_its_clock_said, 0, 2);
     tcase_add_test(tcase, a_copy_is_restored_from_its_own_backup_with_its_replicas);
     tcase_add_loop_test(tcase, generated_objects_precede_their_owner_and_get_it_back, 0, 4);
     tcase_add_loop_test(tcase, a_pvc_keeps_its_owners_unless_it_is_a_copy, 0, 2);
