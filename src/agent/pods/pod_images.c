@@ -354,6 +354,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
         result = -1;
     }
+    pod->is_misplaced = podspec->has_claim_elsewhere;
     if (result == 0 && pin_images(agent, podspec, pod, error) == 0 &&
         step_files_add(agent, pod, podspec, error) == 0 &&
         devices_grant(agent, pod->uid, podspec, wait, error) == 0 &&
@@ -368,7 +369,6 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         if (error->code == ERROR_UNAVAILABLE)
             (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
     }
-    pod->is_misplaced = podspec->has_claim_elsewhere;
     podspec_free(podspec);
     return -1;
 }
