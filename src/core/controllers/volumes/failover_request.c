@@ -36,7 +36,7 @@ static int check_nodes(const struct control_view *view, const struct volume_grou
         return error_set(error, ERROR_CONFLICT,
                          "node %s, which has the data of PVC %.100s, is up: %s", binding->node_name,
                          name_of(&group->volumes[i]),
-                         health.fault == NODE_DISK_FAILED
+                         health.fault >= NODE_STATE_DISK_FAILED
                              ? "its disk has failed, but it has not given up the volume. Try again "
                                "in half a minute, or turn that node off first"
                              : "`shoal volume move` moves it without losing anything. If the data "
