@@ -176,6 +176,13 @@ bool __wrap_image_store_has_layers(struct image_store *store,
     return true;
 }
 
+WRAP(image_store_has);
+bool __wrap_image_store_has(struct image_store *store, const struct image_reference *reference,
+                            struct image_known *ret_known)
+{
+    return __wrap_image_store_has_layers(store, reference, ret_known);
+}
+
 WRAP(image_store_find);
 int __wrap_image_store_find(struct image_store *store, const char *reference,
                             struct image **ret_image, struct error *error)
