@@ -426,7 +426,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     put_elements(podnet, &nft);
     int result = podnet_commit(podnet, &nft, error);
     remove_backup_table(podnet, name);
-    podnet_configure_conntrack();
+    podnet_configure_conntrack(podnet);
     /* The batch defines everything that its rules use, so "not found" means that a kernel module is
      * missing. */
     if (result < 0 && error->code == ERROR_NOT_FOUND)

@@ -87,7 +87,7 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
                          podnet_remove_endpoints(podnet, error) < 0 ||
                          podnet_remove_tunnel(podnet, error) < 0 ||
                          podnet_remove_wireguard(podnet, error) < 0 ||
-                         podnet_restore_forwarding(podnet, error) < 0 ||
+                         podnet_restore_settings(podnet, error) < 0 ||
                          podnet_remove_forwarding_rules(podnet, error) < 0 ||
                          podnet_remove_link(podnet->socket, podnet->name, error) < 0
                      ? -1
@@ -110,7 +110,7 @@ int podnet_purge(const char *name, struct error *error)
     if (result == 0)
         result = podnet_open_socket(NETLINK_ROUTE, &podnet->floating_socket, error);
     if (result == 0 && podnet->gateway_index != 0)
-        result = podnet_note_forwarding(podnet, error);
+        result = podnet_note_settings(podnet, error);
     if (result == 0)
         result = podnet_destroy(podnet, error);
     podnet_close(podnet);

@@ -141,8 +141,9 @@ struct podnet {
     uint16_t dns_port; /* See podnet_dns_port(). */
     bool unsupported;  /* The kernel lacks nf_tables. */
     /* The host's settings before any agent changed them. */
-    bool forwarding_was_off, redirects_were_off;
-    bool bridges_dirty; /* A bridge may have become an uplink, or stopped being one. */
+    bool forwarding_was_off, redirects_were_off, liberal_was_off;
+    unsigned long old_close_wait_s; /* 0 if unknown. */
+    bool bridges_dirty;             /* A bridge may have become an uplink, or stopped being one. */
 };
 
 /* Sets `error` from a libnl code. Returns -1. */
@@ -196,17 +197,18 @@ int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, s
 
 /* ---- sysctl.c */
 /* Call once rules have loaded nf_conntrack. */
-void podnet_configure_conntrack(void);
+void podnet_configure_conntrack(struct podnet *podnet);
 /* Writes /proc/sys/net/FAMILY/conf/INTERFACE/NAME in the calling thread's namespace. */
 int podnet_sysctl(const char *family, const char *interface, const char *name, const char *value,
                   struct error *error);
 /* Enables forwarding and saves the previous settings for later agents to restore. */
 int podnet_enable_forwarding(struct podnet *podnet, struct error *error);
-/* Restores the forwarding settings that the host had before the first agent started. */
-int podnet_restore_forwarding(const struct podnet *podnet, struct error *error);
+/* Restores the forwarding and conntrack settings that the host had before the first agent started.
+ */
+int podnet_restore_settings(const struct podnet *podnet, struct error *error);
 /* Reads the host's original forwarding settings if a previous agent saved them, or else saves the
  * current ones. */
-int podnet_note_forwarding(struct podnet *podnet, struct error *error);
+int podnet_note_settings(struct podnet *podnet, struct error *error);
 /* Brings up the WireGuard device, and undoes the kernel's change to the host's sysctls. */
 int podnet_wireguard_up(struct podnet *podnet, const char *name, struct error *error);
 /* Applies the restrictive sysctls for a pod's host-side interface. */

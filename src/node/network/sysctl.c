@@ -2,11 +2,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <netlink/route/link.h>
 
 #include "base/assert.h"
+#include "base/buf.h"
 #include "os/file.h"
 #include "podnet_internal.h"
 
@@ -23,20 +25,16 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
     return write_setting(path, value, error);
 }
 
-void podnet_configure_conntrack(void)
-{
-    /* A segment outside the window would skip NAT, and its receiver would reset the connection. */
-    (void)file_write_setting("/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal", "1");
-    /* A client that has half-closed its connection may wait longer than the default of 60 s. */
-    (void)file_write_setting("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait", "3600");
-}
-
+#define LIBERAL    "/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal"
+#define CLOSE_WAIT "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait"
 #define FORWARDING "/proc/sys/net/ipv4/ip_forward"
 #define REDIRECTS  "/proc/sys/net/ipv4/conf/all/accept_redirects"
 /* The original sysctl values are noted in the alias of the gateway interface, so that a later agent
  * can restore them. */
 #define NOTE_FORWARDING "ip_forward was 0"
 #define NOTE_REDIRECTS  ", accept_redirects was 0"
+#define NOTE_LIBERAL    ", be_liberal was 0"
+#define NOTE_CLOSE_WAIT ", close_wait was "
 
 static bool is_off(const char *path)
 {
@@ -44,19 +42,36 @@ static bool is_off(const char *path)
     return file_read_string(AT_FDCWD, path, value, sizeof(value)) > 0 && value[0] == '0';
 }
 
-int podnet_note_forwarding(struct podnet *podnet, struct error *error)
+/* What an earlier agent has noted takes precedence, because this one found that agent's values. */
+static void merge_note(struct podnet *podnet, const char *note, struct buf *ret_note)
+{
+    const char *close_wait = strstr(note, NOTE_CLOSE_WAIT);
+    if (strstr(note, NOTE_FORWARDING) != NULL) {
+        podnet->forwarding_was_off = true;
+        podnet->redirects_were_off = strstr(note, NOTE_REDIRECTS) != NULL;
+    }
+    if (close_wait != NULL) {
+        podnet->old_close_wait_s = strtoul(close_wait + strlen(NOTE_CLOSE_WAIT), NULL, 10);
+        podnet->liberal_was_off = strstr(note, NOTE_LIBERAL) != NULL;
+    }
+    buf_printf(ret_note, "%s%s", podnet->forwarding_was_off ? NOTE_FORWARDING : "ip_forward was 1",
+               podnet->redirects_were_off ? NOTE_REDIRECTS : "");
+    if (podnet->old_close_wait_s != 0)
+        buf_printf(ret_note, "%s" NOTE_CLOSE_WAIT "%lu",
+                   podnet->liberal_was_off ? NOTE_LIBERAL : "", podnet->old_close_wait_s);
+}
+
+int podnet_note_settings(struct podnet *podnet, struct error *error)
 {
     struct rtnl_link *link, *noted = rtnl_link_alloc();
     ASSERT(noted != NULL);
     int code = rtnl_link_get_kernel(podnet->socket, podnet->gateway_index, NULL, &link);
     if (code == 0) {
-        const char *note = rtnl_link_get_ifalias(link);
-        if (note != NULL && strstr(note, NOTE_FORWARDING) != NULL) {
-            podnet->forwarding_was_off = true;
-            podnet->redirects_were_off = strstr(note, NOTE_REDIRECTS) != NULL;
-        } else if (podnet->forwarding_was_off) {
-            rtnl_link_set_ifalias(noted, podnet->redirects_were_off ? NOTE_FORWARDING NOTE_REDIRECTS
-                                                                    : NOTE_FORWARDING);
+        const char *alias = rtnl_link_get_ifalias(link), *old = alias != NULL ? alias : "";
+        buf_auto_t note = BUF_INIT;
+        merge_note(podnet, old, &note);
+        if (strcmp(old, buf_text(&note)) != 0) {
+            rtnl_link_set_ifalias(noted, buf_text(&note));
             code = rtnl_link_change(podnet->socket, link, noted, 0);
         }
         rtnl_link_put(link);
@@ -66,13 +81,29 @@ int podnet_note_forwarding(struct podnet *podnet, struct error *error)
                     : 0;
 }
 
+void podnet_configure_conntrack(struct podnet *podnet)
+{
+    char text[16];
+    if (podnet->old_close_wait_s == 0 &&
+        file_read_string(AT_FDCWD, CLOSE_WAIT, text, sizeof(text)) > 0) {
+        podnet->old_close_wait_s = strtoul(text, NULL, 10);
+        podnet->liberal_was_off = is_off(LIBERAL);
+        if (podnet->gateway_index != 0)
+            (void)podnet_note_settings(podnet, &ERROR_INIT);
+    }
+    /* A segment outside the window would skip NAT, and its receiver would reset the connection. */
+    (void)file_write_setting(LIBERAL, "1");
+    /* A client that has half-closed its connection may wait longer than the default of 60 s. */
+    (void)file_write_setting(CLOSE_WAIT, "3600");
+}
+
 int podnet_enable_forwarding(struct podnet *podnet, struct error *error)
 {
     if (is_off(FORWARDING)) {
         podnet->forwarding_was_off = true;
         podnet->redirects_were_off = is_off(REDIRECTS);
     }
-    if (podnet_note_forwarding(podnet, error) < 0 || podnet_restrict_forwarding(podnet, error) < 0)
+    if (podnet_note_settings(podnet, error) < 0 || podnet_restrict_forwarding(podnet, error) < 0)
         return -1;
     return write_setting(FORWARDING, "1", error);
 }
@@ -96,9 +127,17 @@ bool podnet_shares_forwarding(struct podnet *podnet)
 
 /* Also restores accept_redirects, which the kernel resets whenever forwarding changes
  * (inet_forward_change). */
-int podnet_restore_forwarding(const struct podnet *podnet, struct error *error)
+int podnet_restore_settings(const struct podnet *podnet, struct error *error)
 {
-    if (!podnet->forwarding_was_off || is_needed_by_others(podnet))
+    char close_wait[24];
+    if (is_needed_by_others(podnet))
+        return 0;
+    (void)snprintf(close_wait, sizeof(close_wait), "%lu", podnet->old_close_wait_s);
+    if (podnet->old_close_wait_s != 0)
+        (void)file_write_setting(CLOSE_WAIT, close_wait);
+    if (podnet->liberal_was_off)
+        (void)file_write_setting(LIBERAL, "0");
+    if (!podnet->forwarding_was_off)
         return 0;
     if (write_setting(FORWARDING, "0", error) < 0)
         return -1;
