@@ -212,12 +212,14 @@ static bool check_predecessor(void *context, const char *name, struct bytes abou
     struct creation *creation = context;
     struct volume_inquiry inquiry;
     volume_manifest_decode(about, &inquiry.manifest);
-    if (strcmp(inquiry.manifest.pvc, creation->claim_key) != 0 ||
-        !volume_facts_assess(creation->agent, name, &inquiry) ||
-        !volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts))
+    if (strcmp(inquiry.manifest.pvc, creation->claim_key) != 0)
         return true;
-    predecessor_report(creation->claim_key, creation->agent->name, name, "", &creation->error);
-    return false;
+    if (!volume_facts_assess(creation->agent, name, &inquiry))
+        (void)error_set(&creation->error, ERROR_UNAVAILABLE,
+                        "volume %s may have earlier data of this PVC", name);
+    else if (volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts))
+        predecessor_report(creation->claim_key, creation->agent->name, name, "", &creation->error);
+    return creation->error.code == ERROR_NONE;
 }
 
 static void create(void *context)
