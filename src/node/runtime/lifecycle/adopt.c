@@ -191,6 +191,8 @@ static void adopt_pod(struct managed_pod *pod, const struct shim_pod_entry *from
         }
         adopt_container(&pod->containers[i], entry);
     }
+    if (pod->record.stopping && pod->stop_began_ms == 0)
+        pod->stop_began_ms = uv_now(pod->runtime->loop);
     if (pod->record.stopping)
         for (size_t i = 0; i < pod->spec.containers_count; i++)
             container_stop(&pod->containers[i], pod->record.stop_grace_ms);
