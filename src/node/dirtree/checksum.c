@@ -124,6 +124,8 @@ int dirtree_checksum(int dir_fd, const char *name, bool reads_contents,
     summing->reads_contents = reads_contents;
     summing->cancelled = cancelled;
     const bool is_complete = tree_walk(fd, UINT64_MAX, &visitor);
+    if (summing->errnum == 0)
+        summing->errnum = errno;
     tdestroy(summing->linked, mem_free);
     *ret_sums = summing->sums;
     errno = summing->errnum != 0 ? summing->errnum : EBUSY;

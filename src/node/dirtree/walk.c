@@ -29,6 +29,7 @@ struct walk {
     size_t levels_count, levels_capacity;
     uint64_t entries_count;
     const struct tree_visitor *visitor;
+    int errnum; /* Of the last failure. `tree_walk` leaves it in errno. */
     bool is_incomplete;
 };
 
@@ -50,8 +51,10 @@ static bool enter(struct walk *walk, int fd)
  * mount point. */
 static void note_failure(struct walk *walk)
 {
-    if (errno != ENOENT && errno != ENOTDIR && errno != ELOOP && errno != EXDEV)
+    if (errno != ENOENT && errno != ENOTDIR && errno != ELOOP && errno != EXDEV) {
         walk->is_incomplete = true;
+        walk->errnum = errno;
+    }
 }
 
 static void go_down(struct walk *walk, const char *entry_name)
@@ -141,5 +144,6 @@ bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor)
     }
     (void)closedir(walk.dir);
     mem_free(walk.levels);
+    errno = walk.errnum;
     return !walk.is_incomplete;
 }

@@ -326,11 +326,13 @@ static void drop_damaged_blob(struct image_store *store, const struct descriptor
         return;
     MEM_AUTO uint8_t *data = mem_alloc(READ_BYTES, 1);
     struct digest *digest = digest_new();
-    for (ssize_t size; (size = fd_read_full(fd, data, READ_BYTES)) > 0;)
+    ssize_t size;
+    while ((size = fd_read_full(fd, data, READ_BYTES)) > 0)
         digest_add(digest, data, (size_t)size);
+    const bool is_conclusive = size == 0 || errno == EIO || errno == EUCLEAN || errno == EBADMSG;
     digest_take(digest, found);
     digest_free(digest);
-    if (strcmp(found, blob->digest) != 0)
+    if (is_conclusive && strcmp(found, blob->digest) != 0)
         (void)unlinkat(store->blobs_fd, digest_hex(blob->digest), 0);
 }
 
