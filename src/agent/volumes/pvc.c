@@ -211,8 +211,10 @@ static bool check_predecessor(void *context, const char *name, struct bytes abou
 {
     struct creation *creation = context;
     struct volume_inquiry inquiry;
+    buf_auto_t path = BUF_INIT;
     volume_manifest_decode(about, &inquiry.manifest);
-    if (strcmp(inquiry.manifest.pvc, creation->claim_key) != 0)
+    if (strcmp(inquiry.manifest.pvc, creation->claim_key) != 0 ||
+        !volume_find(creation->agent->options->data_dir, name, &path))
         return true;
     if (!volume_facts_assess(creation->agent, name, &inquiry))
         (void)error_set(&creation->error, ERROR_UNAVAILABLE,
