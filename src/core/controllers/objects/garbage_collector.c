@@ -10,6 +10,7 @@
 #include "control_internal.h"
 #include "controllers/pod_objects.h"
 #include "custom_objects.h"
+#include "model/decode/workload.h"
 #include "model/object/finalizers.h"
 #include "model/object/revision.h"
 #include "model/object/scale_decision.h"
@@ -79,7 +80,9 @@ static bool is_wanted_by_set(const struct store *store, const char *pod_key)
     char *dash = model_key_parse(pod_key, &key) && model_kind_info(key.kind)->standalone
                      ? strrchr(key.name, '-')
                      : NULL;
-    if (dash == NULL)
+    int64_t ordinal = 0;
+    if (dash == NULL || !model_number_parse(dash + 1, strlen(dash + 1), &ordinal) ||
+        ordinal > UINT32_MAX)
         return false;
     *dash = '\0';
     key.kind = model_kind_statefulset.kind;
@@ -87,9 +90,8 @@ static bool is_wanted_by_set(const struct store *store, const char *pod_key)
     if (set == NULL || model_workload_decode(set->body, &spec, &ERROR_INIT) < 0)
         return store_raw_object(store, text) != NULL;
     workload_apply_autoscaling(store, text, &spec);
-    const bool wants =
-        !model_deletion_of(set->body).marked &&
-        controller_wants(&controller_statefulset, &spec, (uint32_t)strtoull(dash + 1, NULL, 10));
+    const bool wants = !model_deletion_of(set->body).marked &&
+                       controller_wants(&controller_statefulset, &spec, (uint32_t)ordinal);
     model_workload_fini(&spec);
     return wants;
 }
