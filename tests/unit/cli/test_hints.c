@@ -39,6 +39,13 @@ static int create_transport(uv_loop_t *loop, const struct cli_server *server,
     return 0;
 }
 
+static int refuse_repair(const char *data_dir, bool accepts_loss, struct buf *ret_report,
+                         struct error *error)
+{
+    (void)data_dir, (void)accepts_loss, (void)ret_report;
+    return error_set(error, ERROR_UNAVAILABLE, REACHED);
+}
+
 static const char *no_environment(const char *name)
 {
     (void)name;
@@ -52,6 +59,7 @@ static void expect_accepted(const char *command)
     const struct cli_program program = {.version = "",
                                         .agent_binary = "/proc/self/exe",
                                         .commands = no_commands,
+                                        .repair_offline = refuse_repair,
                                         .transport_factory = create_transport};
     char *words = mem_strdup(command), *argv[WORDS_MAX + 1] = {NULL}, *rest = NULL, *output = NULL;
     size_t output_bytes = 0;
