@@ -81,9 +81,10 @@ case_tokens_are_renewed_after_a_clock_step() {
     machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Pod, metadata: {name: client},
         spec: {containers: [{name: c, image: "shoal.example/busybox:1", command: [sleep, "9999"]}]}}'
     expect_soon 30 "the pod has a token" _pod_token_is_issued_after 0
-    expect_fail 1 _pod_token_is_issued_after $((EPOCHSECONDS - 600))
+    # Issue times are rounded down by up to 12 minutes, so compare them with the middle of the step.
+    expect_fail 1 _pod_token_is_issued_after $((EPOCHSECONDS - 3600))
     _set_clock_offset 0
-    expect_soon 30 "the token is from after the step" _pod_token_is_issued_after $((EPOCHSECONDS - 600))
+    expect_soon 30 "the token is from after the step" _pod_token_is_issued_after $((EPOCHSECONDS - 3600))
     discard_cluster
 }
 
