@@ -22,7 +22,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test full
@@ -33,7 +33,7 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
       - id: list
@@ -51,10 +51,11 @@ jobs:
       PART: ${{ matrix.part }}
       DEBIAN: 12 # Many parts unpack its programs.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2 # For kubectl, Helm, Go and actionlint.
+      # For kubectl, Helm, Go and actionlint.
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test release "$PART"
       - if: always()
         run: grep -P "^$PART\t" tests/release/results.tsv >>"$GITHUB_STEP_SUMMARY"

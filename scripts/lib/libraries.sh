@@ -27,11 +27,19 @@ libraries_warn_if_stale() {
     [[ -z $stale ]] || warn "warning: these libraries may lack security fixes; run scripts/deps --upgrade build"$'\n'"$stale"
 }
 
+# libraries_candidate NAME: prints the newest version of the package in the host's package lists, if any.
+libraries_candidate() { _apt_cache policy "$1" | awk '$1 == "Candidate:" && $2 != "(none)" { print $2 }'; }
+
+# libraries_update_lists: exits unless it gets new package lists that include Debian's security updates.
+libraries_update_lists() {
+    _apt_update --error-on=any || die "cannot check the libraries for updates"
+    [[ -n $(packages_mirror Debian-Security) ]] || die "apt has no source for Debian's security updates"
+}
+
 # libraries_require_current: exits unless new package lists prove that no library has an update.
 libraries_require_current() {
     local stale
-    _apt_update --error-on=any || die "cannot check the libraries for updates"
-    [[ -n $(packages_mirror Debian-Security) ]] || die "apt has no source for Debian's security updates"
+    libraries_update_lists
     stale=$(libraries_stale) || die "cannot check the libraries for updates"
     [[ -z $stale ]] || die "a release needs current libraries; run scripts/deps --upgrade build"$'\n'"$stale"
 }
