@@ -32,5 +32,5 @@ build_lib = static_library('build',
     'variables.c',
   ),
   include_directories: build_inc, c_args: gnu_source,
-  dependencies: [base_dep, os_dep, dirtree_dep, dockerfile_dep, http_dep, image_dep, model_dep, runtime_dep, source_dep, tar_dep, uv_dep, jansson_dep])
+  dependencies: [base_dep, os_dep, dirtree_dep, dockerfile_dep, http_dep, image_dep, model_dep, runtime_dep, source_dep, tar_dep, worker_dep, uv_dep, jansson_dep])
 build_dep = declare_dependency(link_with: build_lib, include_directories: build_inc, dependencies: [base_dep, jansson_dep])

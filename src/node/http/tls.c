@@ -3,7 +3,6 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <stdlib.h>
-#include <unistd.h>
 #include <zlib.h>
 
 #include "base/assert.h"
@@ -50,8 +49,7 @@ static void load_roots(struct http_tls *tls)
         return;
     }
     for (size_t i = 0; i < sizeof(roots_files) / sizeof(roots_files[0]) && !tls->has_roots; i++)
-        tls->has_roots = access(roots_files[i], R_OK) == 0 &&
-                         SSL_CTX_load_verify_file(tls->context, roots_files[i]) == 1;
+        tls->has_roots = SSL_CTX_load_verify_file(tls->context, roots_files[i]) == 1;
     if (!tls->has_roots)
         load_embedded_roots(tls);
 }

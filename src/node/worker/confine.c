@@ -200,8 +200,7 @@ static int add_rules(scmp_filter_ctx filter, enum worker_access access)
                                           SCMP_A0(SCMP_CMP_EQ, (scmp_datum_t)getpid(), 0));
 }
 
-/* This also sets no_new_privs. */
-static int filter_calls(enum worker_access access, struct error *error)
+int worker_filter_calls(enum worker_access access, struct error *error)
 {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     int result = filter != NULL ? add_rules(filter, access) : -ENOMEM;
@@ -239,5 +238,5 @@ int worker_confine(enum worker_access access, struct error *error)
     /* Changing the user resets both. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
-    return filter_calls(access, error);
+    return worker_filter_calls(access, error);
 }

@@ -203,5 +203,7 @@ int builder_main(void)
     (void)fflush(stdout);
     if (!built)
         builder_send_error(BUILDER_FD_CONTROL, &error);
+    if (json_object_get(setup, "source") != NULL) /* See worker_filter_calls(). */
+        _exit(built ? EXIT_SUCCESS : EXIT_FAILURE);
     return built ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -15,6 +15,7 @@
 #include "image/stream.h"
 #include "os/file.h"
 #include "source/download.h"
+#include "worker/worker.h"
 
 #define NOBODY 65534
 
@@ -29,9 +30,9 @@ static int drop_privileges(struct error *error)
     fd_auto_t null_fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
     if (dup2(null_fd, STDERR_FILENO) < 0 || setgroups(0, NULL) < 0 ||
         setresgid(NOBODY, NOBODY, NOBODY) < 0 || setresuid(NOBODY, NOBODY, NOBODY) < 0 ||
-        prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
+        prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
         return error_set_errno(error, errno, "cannot drop the privileges of the download");
-    return 0;
+    return worker_filter_calls(WORKER_ACCESS_NETWORK, error);
 }
 
 int builder_fetch(const json_t *setup, struct error *error)

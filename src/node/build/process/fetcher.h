@@ -6,7 +6,8 @@
 
 #include "base/error.h"
 
-/* Gives up root, and writes the layer to stdout. Call it in the sandbox. */
+/* Gives up root, installs the seccomp filter of a network worker, and writes the layer to stdout.
+ * Call it in the sandbox. */
 int builder_fetch(const json_t *setup, struct error *error);
 
 #endif

@@ -68,6 +68,10 @@ enum worker_access {
     WORKER_ACCESS_NETWORK,
 };
 
+/* Installs only the seccomp filter and no_new_privs, in a process with one thread that has a sandbox
+ * of its own. It must end with _exit(), because LeakSanitizer cannot run under the filter. */
+int worker_filter_calls(enum worker_access access, struct error *error);
+
 struct worker_task {
     struct worker_channel channel;
     struct bytes request;       /* Like the body of a message, but valid until `run` returns. */
