@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "source/download.h"
+#include "worker/worker.h"
 
 static void print_size(uint64_t size_bytes)
 {
@@ -24,8 +25,9 @@ int main(int argc, char **argv)
                                            .directory = "root",
                                            .out_fd = STDOUT_FILENO,
                                            .on_size = print_size};
-    if (source_download(&options, &error) == 0)
-        return 0;
+    if (worker_filter_calls(WORKER_ACCESS_NETWORK, &error) == 0 &&
+        source_download(&options, &error) == 0)
+        _exit(0);
     fprintf(stderr, "%s\n", error.message);
-    return 3;
+    _exit(3);
 }

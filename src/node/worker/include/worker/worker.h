@@ -68,8 +68,9 @@ enum worker_access {
     WORKER_ACCESS_NETWORK,
 };
 
-/* Installs only the seccomp filter and no_new_privs, in a process with one thread that has a sandbox
- * of its own. It must end with _exit(), because LeakSanitizer cannot run under the filter. */
+/* Installs only the seccomp filter and no_new_privs, in a process with one thread that has a
+ * sandbox of its own. It must end with _exit(), because LeakSanitizer cannot run under the filter.
+ */
 int worker_filter_calls(enum worker_access access, struct error *error);
 
 struct worker_task {
