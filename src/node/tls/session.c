@@ -28,6 +28,8 @@ static struct tls_session *session_new(SSL_CTX *context)
 
 struct tls_session *tls_session_new_client(void)
 {
+    /* A worker cannot read the host's openssl.cnf. */
+    ASSERT(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     ASSERT(context != NULL);
     struct tls_session *session = session_new(context);

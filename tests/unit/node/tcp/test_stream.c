@@ -1,5 +1,4 @@
-/* Tests a stream against a socket on the loopback interface. The runtime's probe tests cover a
- * successful TLS handshake. */
+/* Tests a stream against a socket on the loopback interface. */
 #include <check.h>
 #include <netinet/in.h>
 #include <unistd.h>
