@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "common/fs.h"
+#include "exec/probe_worker.h"
 #include "lifecycle/retired.h"
 #include "logs/log_history.h"
 #include "os/file.h"
@@ -20,6 +21,7 @@
 #include "shim/protocol.h"
 #include "shim_client/connect.h"
 #include "storage/host_paths.h"
+#include "tcp/query.h"
 
 #define LOG_FILE_BYTES_DEFAULT (UINT64_C(10) << 20)
 #define LOG_FILE_BYTES_MIN                                                                         \
@@ -341,6 +343,7 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     TAILQ_INIT(&runtime->dirty);
     LIST_INIT(&runtime->logs);
     LIST_INIT(&runtime->actions);
+    runtime->parsers = tcp_parsers_new(loop, &probe_worker, sizeof(struct probe_reply));
     deadlines_init(&runtime->deadlines, loop);
     runtime->worker = (struct worker){.loop = loop, .queue = POOL_PODS};
     runtime->background = (struct worker){.loop = loop, .queue = POOL_BACKGROUND};
@@ -444,6 +447,7 @@ void runtime_close(struct runtime *runtime)
     worker_close(&runtime->volume_worker);
     while ((pod = RB_ROOT(&runtime->pods)) != NULL)
         managed_pod_free(pod);
+    tcp_parsers_free(runtime->parsers);
     host_paths_close(runtime);
     deadline_cancel(&runtime->deadlines, &runtime->dirty_timer);
     deadline_cancel(&runtime->deadlines, &runtime->link_retry);

@@ -92,9 +92,10 @@ struct probe_state {
     /* In event loop time: the first attempt, the last attempt, and the next periodic attempt. An
      * attempt before `due_ms` is a retry, whose failure is ignored. */
     uint64_t first_ms, began_ms, due_ms;
-    uint64_t reported_ms; /* When a failure was last written to the container's status. */
-    bool was_frozen;      /* The pod was frozen during the probe in flight. */
-    bool was_excused;     /* The last failure was ignored for that reason. */
+    uint64_t reported_ms;        /* When a failure was last written to the container's status. */
+    unsigned inconclusive_count; /* Consecutive attempts whose worker failed. */
+    bool was_frozen;             /* The pod was frozen during the probe in flight. */
+    bool was_excused;            /* The last failure was ignored for that reason. */
 };
 
 struct managed_container {
@@ -261,6 +262,7 @@ struct runtime {
     bool trash_again;
     struct runtime_logs logs;
     struct action_runs actions;
+    struct tcp_parsers *parsers; /* For network probes and hooks. */
     struct runtime_execs sessions;
     struct runtime_dials dials;
     struct runtime_freezes freezes;
@@ -407,8 +409,9 @@ void adopt_link(struct runtime *runtime);
 /* exec/action.c: runs the handlers of probes and lifecycle hooks. */
 struct action_result {
     bool success;
-    int exit_code;   /* Exec only; -1 if the command did not complete. */
-    int http_status; /* HTTP only; 0 if there was no final response. */
+    bool is_inconclusive; /* It failed because the worker that parses the response did. */
+    int exit_code;        /* Exec only; -1 if the command did not complete. */
+    int http_status;      /* HTTP only; 0 if there was no final response. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
 };
 typedef void action_done_fn(void *user, const struct action_result *result);

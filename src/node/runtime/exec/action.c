@@ -35,8 +35,10 @@ void action_free(struct action_run *run)
 
 static void finish(struct action_run *run, bool success, int exit_code, const char *message)
 {
-    struct action_result result = {
-        .success = success, .exit_code = exit_code, .http_status = run->http_status};
+    struct action_result result = {.success = success,
+                                   .exit_code = exit_code,
+                                   .http_status = run->http_status,
+                                   .is_inconclusive = run->is_inconclusive};
     action_done_fn *done = run->done;
     void *user = run->user;
     snprintf(result.message, sizeof(result.message), "%s", message);
@@ -72,6 +74,13 @@ static void on_deadline(void *user)
     char message[64];
     if (run->action->kind == RUNTIME_ACTION_SLEEP) {
         action_finish(run, true, "");
+        return;
+    }
+    /* A slow worker does not count against a probe. A hook must keep to the grace period. */
+    const uint64_t delay_ms =
+        run->socket != NULL && run != run->container->hook ? socket_take_delay_ms(run->socket) : 0;
+    if (delay_ms > 0) {
+        deadline_set(&runtime_of(run)->deadlines, &run->deadline, delay_ms);
         return;
     }
     snprintf(message, sizeof(message), "no response within %u ms", run->timeout_ms);

@@ -24,6 +24,7 @@ struct action_run {
     bool cancelled;        /* Canceled while `exec_preparing` was set. */
     struct socket_run *socket; /* May be NULL. */
     int http_status;           /* For `struct action_result`. */
+    bool is_inconclusive;      /* Likewise. */
     struct error failure;      /* A start error that has not been reported yet. */
     enum runtime_copy copy;    /* Used only by exec sessions. */
     /* `streams.wanted` is set for interactive sessions (session.c). */
@@ -52,5 +53,7 @@ uint64_t session_tenant(const struct managed_pod *pod);
 /* network_probe.c: runs a network probe and reports the result through action_finish(). */
 void socket_start(struct action_run *run);
 void socket_cancel(struct socket_run *socket);
+/* See tcp_query_take_delay_ms(). */
+uint64_t socket_take_delay_ms(struct socket_run *socket);
 
 #endif

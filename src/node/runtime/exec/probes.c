@@ -9,8 +9,14 @@
 #define TIMEOUT_MS_DEFAULT 1000
 #define FAILURES_DEFAULT   3
 #define FROZEN_RETRY_MS    100
+/* A probe whose worker fails is repeated soon, until it has failed this often. */
+#define INCONCLUSIVE_MAX      3
+#define INCONCLUSIVE_RETRY_MS 100
 /* Minimum time between two reports of a failure that differ only in the command's output. */
 #define OUTPUT_REFRESH_MS 30000
+
+static const char *const probe_names[PROBE_KINDS] = {
+    [PROBE_STARTUP] = "startup", [PROBE_READINESS] = "readiness", [PROBE_LIVENESS] = "liveness"};
 
 static const struct runtime_probe *spec_of(const struct probe_state *probe)
 {
@@ -49,6 +55,7 @@ static void begin_probe(struct probe_state *probe, bool passed)
 {
     uint32_t delay_ms = passed ? 0 : spec_of(probe)->initial_delay_ms;
     probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
+    probe->inconclusive_count = 0;
     probe->wants_retries = !passed && probe->kind != PROBE_LIVENESS;
     probe->first_ms = probe->due_ms = now_ms_of(probe) + delay_ms;
     deadline_set(deadlines_of(probe->container), &probe->timer, delay_ms);
@@ -96,9 +103,7 @@ static void report_failure(struct probe_state *probe, const char *response)
 {
     struct managed_container *container = probe->container;
     char text[PROBE_MESSAGE_BYTES_MAX];
-    int chars =
-        snprintf(text, sizeof(text),
-                 "%s probe failed: ", probe->kind == PROBE_STARTUP ? "startup" : "readiness");
+    int chars = snprintf(text, sizeof(text), "%s probe failed: ", probe_names[probe->kind]);
     size_t same_bytes = (size_t)chars + strcspn(response, ":\n");
     (void)snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s",
                    (int)strcspn(response, "\r\n"), response);
@@ -127,12 +132,41 @@ static void report_redirect(const struct probe_state *probe, const char *body)
     managed_pod_mark_dirty(container->pod);
 }
 
+/* Returns true if the attempt does not count, because its worker failed. That never restarts a
+ * container. If it persists, it fails a readiness probe, and a container that has only a liveness
+ * probe is not ready until the next result. */
+static bool skip_inconclusive(struct probe_state *probe, const struct action_result *result)
+{
+    struct managed_container *container = probe->container;
+    const uint32_t period_ms = spec_of(probe)->period_ms;
+    const bool persisted = probe->inconclusive_count == INCONCLUSIVE_MAX;
+    probe->inconclusive_count =
+        result->is_inconclusive ? probe->inconclusive_count + !persisted : 0;
+    const bool persists = probe->inconclusive_count == INCONCLUSIVE_MAX;
+    if (persists != persisted && probe->kind == PROBE_LIVENESS &&
+        container_spec(container)->readiness_probe.action.kind == RUNTIME_ACTION_NONE) {
+        container->ready = !persists;
+        managed_pod_mark_dirty(container->pod);
+    }
+    if (!result->is_inconclusive || (persists && probe->kind == PROBE_READINESS))
+        return false;
+    if (persists && !container->ready)
+        report_failure(probe, result->message);
+    deadline_set(deadlines_of(container), &probe->timer,
+                 !persists   ? INCONCLUSIVE_RETRY_MS
+                 : period_ms ? period_ms
+                             : PERIOD_MS_DEFAULT);
+    return true;
+}
+
 static void on_round_done(void *user, const struct action_result *result)
 {
     struct probe_state *probe = user;
     struct managed_container *container = probe->container;
     const struct runtime_probe *spec = spec_of(probe);
     probe->round = NULL;
+    if (skip_inconclusive(probe, result))
+        return;
     if (result->success) {
         probe->wants_retries = false;
         if (result->http_status >= 300)
@@ -177,9 +211,6 @@ static void on_round_done(void *user, const struct action_result *result)
 static void on_round(void *user)
 {
     struct probe_state *probe = user;
-    static const char *const names[PROBE_KINDS] = {[PROBE_STARTUP] = "startup",
-                                                   [PROBE_READINESS] = "readiness",
-                                                   [PROBE_LIVENESS] = "liveness"};
     const struct runtime_probe *spec = spec_of(probe);
     probe->was_frozen = false;
     if (probe->container->pod->is_frozen) {
@@ -187,7 +218,7 @@ static void on_round(void *user)
         return;
     }
     probe->began_ms = now_ms_of(probe);
-    probe->round = action_start(probe->container, names[probe->kind], &spec->action,
+    probe->round = action_start(probe->container, probe_names[probe->kind], &spec->action,
                                 spec->timeout_ms ? spec->timeout_ms : TIMEOUT_MS_DEFAULT,
                                 on_round_done, probe);
 }
@@ -196,8 +227,10 @@ static void on_post_start_done(void *user, const struct action_result *result)
 {
     struct managed_container *container = user;
     container->hook = NULL;
-    /* As under the kubelet, any HTTP status will do. */
-    if (!result->success && result->http_status == 0)
+    /* As under the kubelet, any HTTP status will do. Without TLS, a worker fails only after the pod
+     * has responded. */
+    if (!result->success && result->http_status == 0 &&
+        (!result->is_inconclusive || container_spec(container)->post_start.tls))
         stop_after_failure(container, container->pod->spec.grace_ms, "postStart hook",
                            result->message);
 }

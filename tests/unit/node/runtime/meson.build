@@ -1,5 +1,5 @@
 runtime_test_inc = include_directories('../../../../src/node/runtime')
-runtime_test_deps = [runtime_dep, http1_dep, pool_dep, dirtree_dep, network_dep, check_dep, cgroup_dep]
+runtime_test_deps = [runtime_dep, http1_dep, pool_dep, dirtree_dep, network_dep, tcp_dep, check_dep, cgroup_dep]
 runtime_test_args = gnu_source
 
 foreach name : ['device_rules', 'disk', 'grpc_health', 'linker_cache', 'policy', 'redirect', 'root_path', 'seccomp', 'seccomp_profiles', 'shim_client', 'worker']
@@ -21,7 +21,7 @@ runtime_rig = static_library('runtime_rig', 'rig.c', c_args: runtime_test_args,
 # These tests need root, namespaces and cgroups. Each can also run in a virtual machine:
 #   tests/vm/boot build-sanitize/tests/unit/node/runtime/test_runtime_run
 reach_args = ['-DREACH_PROGRAM="' + reach_exe.full_path() + '"']
-foreach name : ['attach', 'devices', 'exec', 'failures', 'freeze', 'lifecycle', 'localhost_profile', 'log_history', 'logs', 'network', 'run', 'security', 'user_namespaces', 'volumes']
+foreach name : ['attach', 'devices', 'exec', 'failures', 'freeze', 'lifecycle', 'localhost_profile', 'log_history', 'logs', 'network', 'probe_workers', 'run', 'security', 'user_namespaces', 'volumes']
   test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', link_whole: runtime_rig,
     c_args: runtime_test_args + reach_args, include_directories: runtime_test_inc, dependencies: runtime_test_deps,
     link_depends: reach_exe), suite: 'integration', timeout: 300)
