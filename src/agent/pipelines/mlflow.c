@@ -6,10 +6,10 @@
 #include "agent_internal.h"
 #include "base/base64.h"
 #include "base/memory_auto.h"
-#include "base/percent.h"
 #include "base/share.h"
 #include "http/client.h"
 #include "jobs.h"
+#include "mlflow_worker.h"
 #include "model/encoding/json_field.h"
 #include "model/object/key_namespace.h"
 #include "model/object/owner.h"
@@ -18,10 +18,6 @@
 #include "podspec/objects.h"
 #include "state/submit.h"
 #include "volumes/remote_servers.h"
-
-/* Timeout for an unresponsive server. */
-#define TIMEOUT_MS         10000
-#define RESPONSE_BYTES_MAX ((size_t)1 << 20)
 
 struct mlflow_export {
     struct agent *agent;
@@ -32,7 +28,7 @@ struct mlflow_export {
     struct http_url lookup; /* `base`, with the address of a Service in place of its name. */
     struct address server;  /* Resolved and checked once, then used for all requests. */
     struct buf headers;
-    char run_id[64];
+    char run_id[MLFLOW_ID_BYTES_MAX];
     struct error error;
     struct mlflow_export *next;
 };
@@ -45,117 +41,16 @@ static void resolve(void *context)
     (void)http_resolve(&task->lookup, jobs_closing(task->agent->jobs), &task->server, &task->error);
 }
 
-/* Sends a POST if there is a body, or else a GET. Returns NULL on error, with ERROR_NOT_FOUND for
- * status 404. */
-static json_t *call_api(const struct mlflow_export *task, const char *path, const json_t *body,
-                        struct error *error)
-{
-    buf_auto_t text = BUF_INIT, response = BUF_INIT;
-    struct http_url url;
-    struct http_tls *tls = NULL;
-    struct http_exchange *exchange = NULL;
-    MEM_AUTO char *form = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
-    json_t *json = NULL;
-    buf_printf(&text, "%s/api/2.0/mlflow/%s", task->base, path);
-    int result = http_url_parse(buf_text(&text), &url, error);
-    if (result == 0 && url.tls)
-        result = http_tls_new(&(struct http_tls_options){.ca_file = NULL}, &tls, error);
-    const struct http_request request = {.url = &url,
-                                         .headers = buf_text(&task->headers),
-                                         .form = form,
-                                         .form_type = "application/json",
-                                         .tls = tls,
-                                         .scopes = ADDRESS_SCOPES_TENANT,
-                                         .address = &task->server,
-                                         .idle_timeout_ms = TIMEOUT_MS,
-                                         .cancelled = jobs_closing(task->agent->jobs)};
-    if (result == 0 && http_begin(&request, &exchange, error) == 0 &&
-        http_read_all(exchange, RESPONSE_BYTES_MAX, &response, error) == 0) {
-        json = json_loadb(buf_text(&response), response.size_bytes, 0, NULL);
-        if (http_status(exchange) != 200 || json == NULL) {
-            const char *message = field_text(json, "message");
-            (void)error_set(error, http_status(exchange) == 404 ? ERROR_NOT_FOUND : ERROR_IO,
-                            "MLflow request %s failed with status %d%s%.200s", path,
-                            http_status(exchange), message[0] != '\0' ? ": " : "", message);
-            json_decref(json);
-            json = NULL;
-        }
-    }
-    http_end(exchange);
-    http_tls_free(tls);
-    return json;
-}
-
-/* Sends a POST and returns true on success. Takes ownership of `body`. */
-static bool post(const struct mlflow_export *task, const char *path, json_t *body,
-                 struct error *error)
-{
-    json_auto_t *response = call_api(task, path, body, error);
-    bool succeeded = response != NULL;
-    json_decref(body);
-    return succeeded;
-}
-
-static bool find_experiment(const struct mlflow_export *task, char ret_id[static 64],
-                            struct error *error)
-{
-    const char *name = model_mlflow_experiment(task->run);
-    buf_auto_t path = BUF_INIT;
-    buf_printf(&path, "experiments/get-by-name?experiment_name=");
-    percent_escape(&path, name);
-    json_auto_t *response = call_api(task, buf_text(&path), NULL, error);
-    const char *id = field_text(response, "experiment.experiment_id");
-    if (response == NULL && error->code == ERROR_NOT_FOUND) {
-        *error = (struct error)ERROR_INIT;
-        json_auto_t *body = json_pack("{s:s}", "name", name);
-        response = call_api(task, "experiments/create", body, error);
-        id = field_text(response, "experiment_id");
-    }
-    (void)snprintf(ret_id, 64, "%s", id);
-    return ret_id[0] != '\0';
-}
-
-/* Finds the MLflow run that an earlier attempt created, or creates one. */
-static bool find_run(struct mlflow_export *task, const char *experiment, struct error *error)
-{
-    json_t *body = json_pack("{s:[s], s:o, s:i}", "experiment_ids", experiment, "filter",
-                             json_sprintf("tags.\"" MODEL_MLFLOW_UID_TAG "\" = '%s'", task->uid),
-                             "max_results", 1);
-    json_t *response = call_api(task, "runs/search", body, error);
-    json_decref(body);
-    const json_t *first = json_array_get(json_object_get(response, "runs"), 0);
-    (void)snprintf(task->run_id, sizeof(task->run_id), "%s", field_text(first, "info.run_id"));
-    if (response != NULL && task->run_id[0] == '\0') {
-        json_decref(response);
-        body = model_mlflow_create(task->run, task->status, experiment, task->uid);
-        response = call_api(task, "runs/create", body, error);
-        json_decref(body);
-        (void)snprintf(task->run_id, sizeof(task->run_id), "%s",
-                       field_text(response, "run.info.run_id"));
-    }
-    json_decref(response);
-    return task->run_id[0] != '\0';
-}
-
 static void run(void *context)
 {
     struct mlflow_export *task = context;
-    struct error *error = &task->error;
-    char experiment[64];
-    json_t *batch = NULL;
-    if (!find_experiment(task, experiment, error) || !find_run(task, experiment, error)) {
-        if (error->code == ERROR_NONE)
-            (void)error_set(error, ERROR_CORRUPT,
-                            "the tracking server's response is not a valid MLflow response");
-        return;
-    }
-    for (size_t part = 0;
-         error->code == ERROR_NONE &&
-         (batch = model_mlflow_batch(task->run, task->status, task->run_id, part)) != NULL;
-         part++)
-        (void)post(task, "runs/log-batch", batch, error);
-    if (error->code == ERROR_NONE)
-        (void)post(task, "runs/update", model_mlflow_end(task->status, task->run_id), error);
+    const struct mlflow_order order = {.server = task->server,
+                                       .base = task->base,
+                                       .headers = buf_text(&task->headers),
+                                       .uid = task->uid,
+                                       .run = task->run,
+                                       .status = task->status};
+    (void)mlflow_worker_export(&order, jobs_closing(task->agent->jobs), task->run_id, &task->error);
 }
 
 /* ---- On the event loop */

@@ -7,8 +7,6 @@
 #include "model/encoding/json_field.h"
 
 #define BLANKS " \t"
-/* Values and sums are capped here, which is far above any queue length or size in bytes. */
-#define VALUE_MILLI_MAX (UINT64_C(1) << 60)
 /* A tenant chooses both the selector and the number of series, so their product is limited. A
  * series costs the size of its gauge's identifier as JSON, plus a constant. */
 #define SERIES_COST_BYTES 16
@@ -80,10 +78,10 @@ static bool add_value(struct gauge *gauge, const char *at)
     if (end == at || strchr(BLANKS "\r", *end) == NULL || milli != milli)
         return false;
     if (milli > 0)
-        gauge->sum_milli +=
-            milli < (double)VALUE_MILLI_MAX ? (uint64_t)(milli + 0.5) : VALUE_MILLI_MAX;
-    if (gauge->sum_milli > VALUE_MILLI_MAX)
-        gauge->sum_milli = VALUE_MILLI_MAX;
+        gauge->sum_milli += milli < (double)GAUGES_VALUE_MILLI_MAX ? (uint64_t)(milli + 0.5)
+                                                                   : GAUGES_VALUE_MILLI_MAX;
+    if (gauge->sum_milli > GAUGES_VALUE_MILLI_MAX)
+        gauge->sum_milli = GAUGES_VALUE_MILLI_MAX;
     gauge->is_found = true;
     return true;
 }

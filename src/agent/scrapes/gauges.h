@@ -11,6 +11,8 @@
 
 #define GAUGES_PER_POD_MAX    8    /* As many metrics as an autoscaler can have. */
 #define GAUGES_LINE_BYTES_MAX 4096 /* Longer lines are skipped, or invalidate their gauge. */
+/* Values and sums are capped here, which is far above any queue length or size in bytes. */
+#define GAUGES_VALUE_MILLI_MAX (UINT64_C(1) << 60)
 
 struct gauge {
     json_t *identifier; /* Owned. A MetricIdentifier: `name`, and a `selector` of series. */

@@ -1,0 +1,23 @@
+/* Talks to an MLflow server, which is usually a tenant's pod, from a worker (docs/adr/0275). */
+#ifndef SHOAL_AGENT_PIPELINES_MLFLOW_WORKER_H
+#define SHOAL_AGENT_PIPELINES_MLFLOW_WORKER_H
+
+#include <jansson.h>
+#include <stdatomic.h>
+
+#include "base/address.h"
+#include "base/error.h"
+
+#define MLFLOW_ID_BYTES_MAX 64
+
+struct mlflow_order {
+    struct address server;
+    const char *base, *headers, *uid;
+    const json_t *run, *status;
+};
+
+/* Exports a run. Blocks. */
+int mlflow_worker_export(const struct mlflow_order *order, const atomic_bool *cancelled,
+                         char ret_run_id[static MLFLOW_ID_BYTES_MAX], struct error *error);
+
+#endif
