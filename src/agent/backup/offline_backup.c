@@ -266,7 +266,7 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
 /* Tells a repaired node from one that has only received part of its first state. */
 #define REPAIRED_MARK "1"
 #define LOSS_EFFECTS                                                                               \
-    "A lost ban, policy, quota, webhook or namespace label no longer restricts anyone, a Job may " \
+    "A lost policy, quota, webhook or namespace label no longer restricts anyone, a Job may "      \
     "run again, and the volume of a lost PVC must be adopted"
 
 struct repair {
@@ -291,6 +291,14 @@ static bool drop_history_of_lost(void *context, struct bytes key, struct bytes v
     return true;
 }
 
+static bool restore_lost_ban(void *context, struct bytes key, struct bytes copy)
+{
+    const struct repair *repair = context;
+    if (bytes_have_prefix(key, CORE_BAN_PREFIX) && !has_record(repair->disk, DISK_OBJECTS, key))
+        disk_batch_put(repair->changes, DISK_OBJECTS, key, copy);
+    return true;
+}
+
 static int write_repaired(struct disk *disk, const char *directory, bool is_new, bool rejoins,
                           struct error *error)
 {
@@ -307,6 +315,8 @@ static int write_repaired(struct disk *disk, const char *directory, bool is_new,
         disk_batch_put(repair.changes, DISK_REGISTERS, roster_key, bytes_of_buf(&roster));
     int result = disk_each(disk, DISK_HISTORY, drop_history_of_lost, &repair, error);
     if (result == 0)
+        result = disk_each(disk, DISK_META, restore_lost_ban, &repair, error);
+    if (result == 0)
         result = disk_repair(disk, directory, emptied, repair.changes, error);
     disk_batch_free(repair.changes);
     return result;
@@ -318,12 +328,21 @@ static int repair_salvaged(struct disk *disk, const char *directory, bool accept
     buf_auto_t lines = BUF_INIT;
     const uint32_t lost = disk_losses(disk, &lines);
     const bool rejoins = lost != 0 && agent_has_peers(directory);
+    const bool may_lack_bans = (lost & 1U << DISK_OBJECTS) != 0 && (lost & 1U << DISK_META) != 0;
     const bool is_new = rejoins || (lost & 1U << DISK_REGISTERS) != 0 ||
                         !has_record(disk, DISK_META, bytes_of_string("node-seed")) ||
                         !has_record(disk, DISK_META, bytes_of_string("generation"));
     if (lost != 0)
         buf_printf(report, "These records are lost, and their names may be damaged too:%s\n",
                    buf_text(&lines));
+    if (may_lack_bans)
+        buf_append_text(report,
+                        "Both copies of a ban may be lost. A banned node that still has the "
+                        "cluster key could then control this one.\n");
+    if (may_lack_bans && rejoins && !accepts_loss)
+        return error_set(
+            error, ERROR_CONFLICT,
+            "nothing was changed. If no banned node can reach this one, add --accept-loss");
     if (lost != 0 && !rejoins && !accepts_loss)
         return error_set(
             error, ERROR_CONFLICT,
@@ -333,10 +352,6 @@ static int repair_salvaged(struct disk *disk, const char *directory, bool accept
         write_repaired(disk, directory, is_new, rejoins, error) < 0)
         return -1;
     buf_append_text(report, "Repaired the state, and kept the old file beside it.\n");
-    if (rejoins)
-        buf_append_text(
-            report,
-            "A lost ban or revocation has no effect here until a node that has it responds.\n");
     if (is_new)
         buf_append_text(report, "This node gets a new identity, which restarts its pods. If its "
                                 "vote was needed, run `shoal lease reset --voters-are-lost`.\n");

@@ -138,6 +138,19 @@ int state_open(struct agent *agent, struct error *error)
 
 /* ---- The core's tables */
 
+/* A repair cannot fetch a lost ban from a peer, which may be the banned node. Each ban therefore
+ * has a copy in another table, and so in another page (docs/adr/0268). */
+static void copy_if_ban(struct agent *agent, enum effect_table table, struct bytes key,
+                        struct bytes value)
+{
+    if (table != EFFECT_TABLE_OBJECT || !bytes_have_prefix(key, CORE_BAN_PREFIX))
+        return;
+    if (value.size_bytes > 0)
+        disk_batch_put(agent->state->filling, DISK_META, key, value);
+    else
+        disk_batch_delete(agent->state->filling, DISK_META, key);
+}
+
 struct restoring {
     struct agent *agent;
     enum effect_table table;
@@ -152,6 +165,7 @@ static bool restore_one(void *context, struct bytes key, struct bytes value)
     if (restoring->table == EFFECT_TABLE_META &&
         (key.size_bytes < prefix_bytes || memcmp(key.data, EFFECT_META_PREFIX, prefix_bytes) != 0))
         return true;
+    copy_if_ban(restoring->agent, restoring->table, key, value);
     restoring->result =
         core_restore(restoring->agent->core, restoring->table, key, value, restoring->error);
     return restoring->result == 0;
@@ -208,6 +222,7 @@ void state_persist(struct agent *agent, const struct effect *effect)
     } else {
         disk_batch_delete(agent->state->filling, disk_tables[effect->table], effect->key);
     }
+    copy_if_ban(agent, effect->table, effect->key, effect->payload);
     agent->state->filling_sequence = effect->sequence;
     commit_within(agent,
                   effect->table == EFFECT_TABLE_KEYS ? 0 : gather_ms_by_table[effect->table]);

@@ -5,11 +5,14 @@
 #include "base/hash.h"
 #include "disk_internal.h"
 
+/* Later formats have other checksums, so a valid record proves that a higher number is damage. */
+#define FORMAT_SEED ((uint64_t)(DISK_FORMAT - 5) << 32)
+
 /* Hashes the table, key and value, so that a value under the wrong key fails verification. */
 static uint64_t checksum(enum disk_table table, struct bytes key, struct bytes value)
 {
     return hash64(value.data, value.size_bytes,
-                  hash64(key.data, key.size_bytes, (uint64_t)table + 1));
+                  hash64(key.data, key.size_bytes, FORMAT_SEED + table + 1));
 }
 
 void record_write(enum disk_table table, struct bytes key, struct bytes value, uint8_t *ret_record)

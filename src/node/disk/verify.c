@@ -27,6 +27,7 @@ struct walk {
     struct lmdb_header header;
     struct lmdb_tree trees[DISK_TABLES_COUNT];
     uint32_t found_tables, format;
+    bool has_valid_record;
     /* The current tree. */
     int table;
     size_t entries_count;
@@ -129,6 +130,7 @@ static bool take_record(struct walk *walk, struct bytes key, struct bytes record
     if (!record_read(table, lmdb_key(key.data, key.size_bytes),
                      lmdb_key(record.data, record.size_bytes), &value))
         return false;
+    walk->has_valid_record = true;
     if (walk->scan->intact != NULL)
         disk_batch_put(walk->scan->intact, table, key, value);
     return true;
@@ -312,10 +314,9 @@ int state_scan(const char *state_path, struct state_scan *scan, struct error *er
         return error_set_errno(error, errno, "cannot read %s", state_path);
     struct walk walk = {.scan = scan, .fd = fd, .last_key = BUF_INIT};
     const bool is_latest = walk_catalog(&walk, (size_t)info.st_size);
-    const int result = walk.format != 0 ? format_check(state_path, walk.format, error) : 0;
-    if (walk.format == 0)
-        (void)fault(&walk, "it has no format record");
-    for (int table = 0; table < DISK_TABLES_COUNT && result == 0; table++) {
+    if (walk.format != DISK_FORMAT)
+        (void)fault(&walk, "it has no valid format record");
+    for (int table = 0; table < DISK_TABLES_COUNT; table++) {
         const bool is_found = (walk.found_tables >> table & 1) != 0;
         if (!is_found || !is_latest)
             lose(&walk, table, is_found ? "possibly the latest changes" : "all records",
@@ -325,7 +326,8 @@ int state_scan(const char *state_path, struct state_scan *scan, struct error *er
     }
     buf_fini(&walk.last_key);
     mem_free(walk.taken);
-    return result;
+    const bool is_damage = walk.format == 0 || (walk.format > DISK_FORMAT && walk.has_valid_record);
+    return is_damage ? 0 : format_check(state_path, walk.format, error);
 }
 
 int state_verify(const char *state_path, struct error *error)

@@ -169,6 +169,45 @@ START_TEST(only_the_administrator_ends_the_wait_for_peers)
 }
 END_TEST
 
+START_TEST(a_lost_ban_is_restored_from_its_copy)
+{
+    write_file("peers", "id\n10.0.0.2\n", 12);
+    add(DISK_META, records[1].key, "");
+    const struct record *copy = &records[records_count - 1];
+    create_damaged(&records[1], (enum damage)_i);
+    ck_assert_int_eq(repair(false, "Repaired"), 0);
+    struct disk *disk = fixture_open();
+    ck_assert(has(disk, DISK_OBJECTS, copy->key, copy->value));
+    disk_close(disk);
+
+    memcpy(records[records_count - 1].value, records[1].value, sizeof(copy->value));
+    create_damaged(&records[1], (enum damage)_i);
+    records_count--;
+    ck_assert_int_eq(repair(false, "Both copies of a ban"), -1);
+    ck_assert_int_eq(repair(true, "Both copies of a ban"), 0);
+}
+END_TEST
+
+START_TEST(a_raised_format_number_is_repaired)
+{
+    buf_auto_t file = BUF_INIT;
+    struct disk *disk = fixture_open();
+    commit_one(disk, DISK_OBJECTS, "a", "b");
+    disk_close(disk);
+    ck_assert_int_eq(file_read_optional(fixture_path("state.mdb"), 1 << 20, &file, &fixture_error),
+                     0);
+    for (size_t at = 0; at + 16 <= file.size_bytes; at++)
+        if (memcmp(file.data + at, "shoal.format", 12) == 0)
+            file.data[at + 12 + (size_t)_i]++;
+    write_file("state.mdb", file.data, file.size_bytes);
+    ck_assert(fixture_try_open(0) == NULL && fixture_error.code == ERROR_CORRUPT);
+    ck_assert_int_eq(repair(false, "No record was lost"), 0);
+    disk = fixture_open();
+    ck_assert(has(disk, DISK_OBJECTS, "a", "b"));
+    disk_close(disk);
+}
+END_TEST
+
 int main(void)
 {
     TCase *cases = tcase_create("repair");
@@ -176,5 +215,7 @@ int main(void)
     tcase_add_loop_test(cases, no_record_is_skipped_silently, 0, 2 * records_count);
     tcase_add_test(cases, a_saved_copy_remembers_its_losses);
     tcase_add_test(cases, only_the_administrator_ends_the_wait_for_peers);
+    tcase_add_loop_test(cases, a_lost_ban_is_restored_from_its_copy, 0, DAMAGES_COUNT);
+    tcase_add_loop_test(cases, a_raised_format_number_is_repaired, 0, 4);
     return fixture_run(cases, "agent/state_repair");
 }
