@@ -105,6 +105,11 @@ void registers_set_disk_faulty(struct registers *registers, bool is_faulty)
     registers->has_faulty_disk = is_faulty;
 }
 
+void registers_set_abstaining(struct registers *registers, bool abstains)
+{
+    registers->abstains = abstains;
+}
+
 /* Lets proposers tell a slow disk from a lost message (proto/registers.md 3.3). */
 static void report_pending(struct registers *registers)
 {
@@ -152,8 +157,18 @@ static bool take_roster(struct registers *registers, const struct wire_roster *w
     return true;
 }
 
+static bool requests_vote(const struct wire_message *message)
+{
+    return message->type == WIRE_MESSAGE_REGISTER_PREPARE ||
+           message->type == WIRE_MESSAGE_REGISTER_ACCEPT ||
+           message->type == WIRE_MESSAGE_REGISTER_EXTEND ||
+           message->type == WIRE_MESSAGE_REGISTER_LIST;
+}
+
 static bool take(struct registers *registers, uint64_t from, const struct wire_message *message)
 {
+    if (registers->abstains && requests_vote(message))
+        return true;
     switch (message->type) {
     case WIRE_MESSAGE_REGISTER_PREPARE:
         acceptor_prepare(registers, from, &message->as.register_prepare);

@@ -214,7 +214,7 @@ struct registers {
     uint64_t floor; /* For keys without a record, ballots up to this counter are rejected. */
     struct waiting *waiting;
     size_t waiting_count, waiting_capacity;
-    bool has_faulty_disk;
+    bool has_faulty_disk, abstains;
     boot_ms_t pending_due_boot_ms; /* When `waiting` is next reported, unless it is empty. */
     uint64_t persisted_sequence;
 

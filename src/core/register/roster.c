@@ -65,10 +65,29 @@ bool register_roster_has(const struct register_roster *roster, uint64_t node)
     return register_roster_is_voter(roster, node) || holds(roster->next, roster->next_count, node);
 }
 
+static int compare_voters(const uint64_t *a, size_t a_count, const uint64_t *b, size_t b_count)
+{
+    for (size_t i = 0; i < a_count && i < b_count; i++)
+        if (a[i] != b[i])
+            return a[i] > b[i] ? 1 : -1;
+    return (int)a_count - (int)b_count;
+}
+
+/* Only concurrent resets lead to different rosters in one epoch. A query lists no voters, so it
+ * loses and gets a response. */
+static bool wins_tie(const struct register_roster *a, const struct register_roster *b)
+{
+    const int order = compare_voters(a->voters, a->voters_count, b->voters, b->voters_count);
+    return order != 0 ? order > 0
+                      : compare_voters(a->next, a->next_count, b->next, b->next_count) > 0;
+}
+
 bool register_roster_supersedes(const struct register_roster *a, const struct register_roster *b)
 {
     if (a->epoch == 0 || b->epoch == 0)
         return a->epoch != 0;
+    if (a->origin == b->origin && a->resets == b->resets && a->epoch == b->epoch)
+        return a->resets > 0 && wins_tie(a, b);
     if (a->origin == b->origin)
         return a->resets != b->resets ? a->resets > b->resets : a->epoch > b->epoch;
     /* When two separately founded clusters meet, the larger roster wins. */

@@ -6,9 +6,10 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "register_internal.h"
 
-/* Resets on two nodes must end in different epochs, or neither would supersede the other. */
+/* Keeps the ballots and fencing tokens of concurrent resets apart in most cases. */
 #define RESET_SPREAD_EPOCHS 1024
 
 bool roster_is_durable(const struct registers *registers)
@@ -60,7 +61,7 @@ static bool has_stale_records(const struct registers *registers,
     const struct register_roster *before = &registers->roster;
     return !register_roster_is_voter(roster, registers->config.node) ||
            roster->copied > before->epoch || roster->resets != before->resets ||
-           roster->origin != before->origin;
+           roster->origin != before->origin || roster->epoch == before->epoch;
 }
 
 static void enter_roster(struct registers *registers, const struct register_roster *roster)
@@ -141,7 +142,8 @@ void roster_take_query(struct registers *registers, uint64_t from,
     struct register_roster theirs = {.origin = query->origin,
                                      .resets = query->resets,
                                      .epoch = query->origin == 0 ? 0 : query->epoch,
-                                     .voters_count = query->voters_count};
+                                     .voters_count =
+                                         min_u64(query->voters_count, ROSTER_VOTERS_MAX)};
     buf_auto_t payload = BUF_INIT;
     /* Send the roster only if it is newer and on disk. Otherwise a crash could lose it, and a
      * different one could be created. */

@@ -14,6 +14,7 @@
 #include "model/kind.h"
 #include "model/node_health.h"
 #include "register/register.h"
+#include "registers/sole_voter.h"
 #include "service/refresh.h"
 #include "shoal/core.h"
 #include "shoal/floating.h"
@@ -364,6 +365,7 @@ struct core {
     size_t candidates_count, candidates_capacity;
     /* Members that have neither left nor been banned. Refreshed with `candidates`. */
     size_t expected_count;
+    struct sole_voter sole_voter;
     boot_ms_t majority_check_boot_ms; /* When `strong_timer` next checks for a lost majority. */
     bool repelled;                    /* Some placement candidate has a NoExecute taint. */
     size_t unknown_count; /* Members known from before the restart that have not responded yet. */

@@ -47,6 +47,7 @@ step_lib = static_library('step', combine ? units : files(
     'registers/lease_objects.c',
     'registers/registers.c',
     'registers/roster_reset.c',
+    'registers/sole_voter.c',
     'registers/voters.c',
     'replication/anti_entropy.c',
     'replication/archive.c',

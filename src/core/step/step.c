@@ -175,6 +175,7 @@ int core_restore(struct core *core, enum effect_table table, struct bytes key, s
     bootstrap_restore(core, table, key);
     switch (table) {
     case EFFECT_TABLE_META:
+        sole_voter_restore(core, key, payload);
         return store_restore_meta(core->store, key, payload)
                    ? 0
                    : error_set(error, ERROR_CORRUPT, "cannot decode a deletion record on disk");
@@ -251,6 +252,7 @@ static void start(struct core *core)
     store_each_object(core->store, "", mark_restored, core);
     bans_load(core);
     bans_settle(core);
+    sole_voter_start(core);
     resources_publish(core);
     if (core->config.safe_mode)
         note_pressure(core, bytes_of_string(CORE_SAFE_MODE_PRESSURE));

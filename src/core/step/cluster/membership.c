@@ -130,8 +130,10 @@ static void member_changed(struct core *core, const struct member_output_item *i
     if (!member_find(core->members, item->node, &view))
         return;
     review_vote(core, view.record);
-    if (item->status_new == MEMBER_ALIVE && item->status_old != MEMBER_ALIVE)
+    if (item->status_new == MEMBER_ALIVE && item->status_old != MEMBER_ALIVE) {
         roster_reset_announce(core, item->node);
+        sole_voter_peer_returned(core);
+    }
     if (item->status_new == MEMBER_LEFT)
         set_stale(core, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&

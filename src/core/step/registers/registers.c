@@ -274,7 +274,12 @@ void strong_start(struct core *core)
 bool strong_receive(struct core *core, uint64_t node, const struct wire_message *message)
 {
     struct register_output output = output_of(core);
-    return !core->started || registers_receive(core->registers, core->now, node, message, &output);
+    if (!core->started)
+        return true;
+    const bool is_taken = registers_receive(core->registers, core->now, node, message, &output);
+    if (is_taken && message->type == WIRE_MESSAGE_ROSTER)
+        sole_voter_heard(core, node);
+    return is_taken;
 }
 
 void strong_persisted(struct core *core)
@@ -296,7 +301,7 @@ static bool has_majority(const struct core *core, uint64_t settled_ms)
             (view.self || view.status == MEMBER_SUSPECT ||
              (view.status == MEMBER_ALIVE && view.since_boot_ms + settled_ms <= core->now.boot_ms));
     }
-    return count * 2 > roster->voters_count;
+    return count * 2 > roster->voters_count && core->sole_voter.state != SOLE_VOTER_WAITING;
 }
 
 bool strong_has_majority(const struct core *core)
@@ -321,8 +326,8 @@ static void report_voter_problems(struct core *core)
             "such as %.60s, cannot run; bring the voters back (see shoal lease list)",
             strchr(key, '/') + 1);
     if (is_lost && registers_roster(core->registers)->epoch != 0) {
-        buf_append_text(&lost,
-                        "most voters are down, so most writes fail and pods with leases stop");
+        buf_printf(&lost, "%smost writes fail and pods with leases stop",
+                   core->sole_voter.state == SOLE_VOTER_WAITING ? "" : "most voters are down, so ");
         roster_reset_advise(core, &lost);
     }
     problems_set(core, "NoMajority", PROBLEM_ERROR, buf_text(&lost));
@@ -349,6 +354,7 @@ void strong_timer(struct core *core)
         report_voter_problems(core);
         log_voter_notice(core);
     }
+    sole_voter_timer(core);
     registers_timer(core->registers, core->now, &output);
 }
 
@@ -425,8 +431,10 @@ static void reset_voters(struct core *core, const struct core_request *request)
     struct register_output output = output_of(core);
     buf_auto_t why = BUF_INIT;
     const bool is_safe = roster_reset_is_safe(core, request->body, &why);
-    if (is_safe)
+    if (is_safe) {
+        sole_voter_confirm(core);
         registers_reset(core->registers, core->now, &output);
+    }
     reply(core, &(struct register_result){.id = request->id,
                                           .outcome = is_safe ? REGISTER_DONE : REGISTER_CONFLICT,
                                           .text = buf_text(&why)});

@@ -1,5 +1,6 @@
 /* Voters that start without hearing of a reset still have their roster, and a majority of them
- * grants leases. No protocol can prevent that, so the administrator must (docs/adr/0190). */
+ * grants leases. Unless there is only one (sole_voter.h), the administrator must prevent that
+ * (docs/adr/0190). */
 #include "roster_reset.h"
 
 #include <inttypes.h>
@@ -45,6 +46,10 @@ static bool needs_confirmation(const struct core *core, struct bytes off, struct
     struct register_quorum quorum;
     uint32_t absent = 0;
     bool are_off = true;
+    if (core->sole_voter.state == SOLE_VOTER_WAITING && core->sole_voter.peer != 0) {
+        name_if_absent(core, core->sole_voter.peer, names); /* It may be the voter now. */
+        return names->size_bytes > 0 && !names_voter(off, buf_text(names));
+    }
     register_quorum_of(roster, false, &quorum);
     for (size_t i = 0; i < quorum.targets_count; i++) {
         buf_auto_t name = BUF_INIT;
@@ -99,9 +104,10 @@ void roster_reset_advise(const struct core *core, struct buf *message)
     buf_auto_t names = BUF_INIT;
     const bool has_names = needs_confirmation(core, (struct bytes){.data = NULL}, &names) &&
                            names.size_bytes <= ADVISED_NAMES_BYTES_MAX;
-    buf_printf(message,
-               ". If the missing voters are off for good, take over with "
-               "`shoal lease reset --voters-are-lost%s%s`",
+    buf_printf(message, ". %s `shoal lease reset --voters-are-lost%s%s`",
+               core->sole_voter.state == SOLE_VOTER_WAITING
+                   ? "This voter waits for its peer, which may have taken over. If that is off, run"
+                   : "If the missing voters are off for good, take over with",
                has_names ? " --off-for-good=" : "", has_names ? buf_text(&names) : "");
 }
 

@@ -77,7 +77,7 @@ static bool awaits_members(struct core *core)
     if (core->now.boot_ms >= core->start_boot_ms + START_WAIT_MS)
         return false;
     swim_refresh_candidates(core);
-    return core->unknown_count > 0;
+    return core->unknown_count > 0 || core->sole_voter.state == SOLE_VOTER_WAITING;
 }
 
 bool commits_are_starting(const struct core *core)

@@ -206,6 +206,8 @@ static void take_poll(struct core *core, uint64_t sender, const struct wire_comm
 {
     struct wire_commit_result result = {
         .round = poll->round, .origin = poll->origin, .responder = core->node};
+    if (core->sole_voter.state == SOLE_VOTER_WAITING)
+        return;
     majority_answer(core, poll, &result);
     send_result(core, sender, &result);
 }

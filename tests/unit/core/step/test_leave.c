@@ -301,7 +301,11 @@ END_TEST
 
 START_TEST(only_one_of_two_takeovers_remains)
 {
-    start(3);
+    cluster_init(&c, 3, 1000);
+    c.peers[1].node += 1023 * (uint64_t)_i; /* Both resets then choose the same epoch. */
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(&c, i);
+    cluster_run(&c, 60000);
     cluster_kill(&c, 2);
     cluster_cut(&c, 0, 1, true);
     cluster_run(&c, 20000);
@@ -327,6 +331,105 @@ START_TEST(an_old_voter_yields_as_soon_as_it_is_in_contact)
     (void)cluster_agree(&c, 60000);
     cluster_run(&c, 10);
     ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
+}
+END_TEST
+
+/* The disk of p0. */
+static struct {
+    enum effect_table table;
+    struct buf key, value;
+} stored[64];
+static size_t stored_count;
+
+static void store_effects(const struct effects *effects)
+{
+    for (size_t i = 0; i < effects->count; i++) {
+        const struct effect *effect = &effects->items[i];
+        size_t at = 0;
+        if (effect->kind != EFFECT_PERSIST)
+            continue;
+        while (at < stored_count && (stored[at].table != effect->table ||
+                                     !bytes_equal(bytes_of_buf(&stored[at].key), effect->key)))
+            at++;
+        ck_assert_uint_lt(at, 64);
+        if (at == stored_count)
+            buf_append_bytes(&stored[stored_count++].key, effect->key);
+        stored[at].table = effect->table;
+        buf_clear(&stored[at].value);
+        buf_append_bytes(&stored[at].value, effect->payload);
+    }
+}
+
+static void restore_stored(struct core *core)
+{
+    for (size_t i = 0; i < stored_count; i++)
+        if (stored[i].value.size_bytes > 0)
+            ck_assert_int_eq(core_restore(core, stored[i].table, bytes_of_buf(&stored[i].key),
+                                          bytes_of_buf(&stored[i].value), &ERROR_INIT),
+                             0);
+}
+
+static void start_pair_with_disk(void)
+{
+    for (size_t i = 0; i < stored_count; i++)
+        buf_clear(&stored[i].value);
+    cluster_init(&c, 3, 1000);
+    c.step_ended = store_effects;
+    c.restores = restore_stored;
+    cluster_start(&c, 0);
+    cluster_start(&c, 1);
+    cluster_run(&c, 60000);
+}
+
+static bool votes_after_restart(uint64_t off_ms)
+{
+    cluster_kill(&c, 0);
+    cluster_run(&c, off_ms);
+    cluster_start(&c, 0);
+    cluster_run(&c, 20);
+    return core_require_majority(c.peers[0].core, &ERROR_INIT) == 0;
+}
+
+START_TEST(an_old_voter_that_starts_isolated_decides_nothing)
+{
+    start_pair_with_disk();
+    cluster_kill(&c, 0);
+    cluster_run(&c, 10000);
+    ck_assert_int_eq(reset_voters(1, "p0")->code, ERROR_NONE);
+    ck_assert_int_eq(create_register(1), ERROR_NONE);
+    cluster_cut(&c, 0, 1, true);
+    cluster_cut(&c, 2, 1, true);
+    cluster_start(&c, 0);
+    if (_i == 1) /* A new node knows nothing of the takeover. */
+        cluster_start(&c, 2);
+    cluster_run(&c, 30000);
+    ck_assert_int_eq(create_register(0), ERROR_UNAVAILABLE);
+    ck_assert(!core_sees_majority(c.peers[2 * _i].core));
+    ck_assert(!votes_after_restart(0));
+    cluster_cut(&c, 0, 1, false);
+    cluster_cut(&c, 2, 1, false);
+    cluster_run(&c, 60000);
+    ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
+}
+END_TEST
+
+START_TEST(the_only_voter_needs_its_peer_or_the_administrator_after_a_boot)
+{
+    start_pair_with_disk();
+    ck_assert_int_eq(create_register(1), ERROR_NONE);
+    ck_assert(votes_after_restart(60000));
+    for (int round = 0; round < 2; round++) { /* The word lasts until the peer returns. */
+        cluster_kill(&c, 1);
+        cluster_run(&c, 60000);
+        ck_assert(votes_after_restart(12000));
+        ck_assert(!votes_after_restart(30000));
+        ck_assert_ptr_nonnull(strstr(reset_voters(0, "")->text, "--off-for-good=p1"));
+        ck_assert_int_eq(reset_voters(0, "p1")->code, ERROR_NONE);
+        ck_assert_int_eq(create_register(0), ERROR_CONFLICT);
+        ck_assert(votes_after_restart(60000));
+        cluster_start(&c, 1);
+        cluster_run(&c, 10000);
+    }
 }
 END_TEST
 
@@ -472,7 +575,9 @@ int main(void)
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
     tcase_add_loop_test(tcase, no_departure_loses_registers, 0, 3);
     tcase_add_loop_test(tcase, a_running_voter_is_not_taken_over, 2, 4);
-    tcase_add_test(tcase, only_one_of_two_takeovers_remains);
+    tcase_add_loop_test(tcase, only_one_of_two_takeovers_remains, 0, 2);
+    tcase_add_loop_test(tcase, an_old_voter_that_starts_isolated_decides_nothing, 0, 2);
+    tcase_add_test(tcase, the_only_voter_needs_its_peer_or_the_administrator_after_a_boot);
     tcase_add_loop_test(tcase, an_old_voter_yields_as_soon_as_it_is_in_contact, 0, 3);
     tcase_add_loop_test(tcase, a_handover_survives_a_partition, 0, 12);
     tcase_add_loop_test(tcase, a_shutdown_hands_over_the_vote, 0, 2);

@@ -192,6 +192,8 @@ void registers_review_roster(struct registers *registers, struct instant now);
 /* While this is set, proposers are not asked to wait for this disk, and so retry with other voters.
  */
 void registers_set_disk_faulty(struct registers *registers, bool is_faulty);
+/* While this is set, the acceptor ignores all requests, even those of this node. */
+void registers_set_abstaining(struct registers *registers, bool abstains);
 
 const struct register_roster *registers_roster(const struct registers *registers);
 

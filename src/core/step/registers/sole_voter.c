@@ -1,0 +1,133 @@
+#include "sole_voter.h"
+
+#include "base/big_endian.h"
+#include "base/bytes.h"
+#include "members/majority.h"
+
+/* The record has the state in one byte, then the peer and both clocks. */
+#define SOLE_VOTER_KEY   EFFECT_META_PREFIX "sole-voter"
+#define SOLE_VOTER_BYTES 25
+#define ROSTER_QUERY_MS  100
+#define ALONE_REFRESH_MS 5000
+/* Covers the refresh period and the longest restart that pods with leases survive. */
+#define ALONE_VALID_MS 20000
+
+static void store_sole_voter(struct core *core, enum sole_voter_state state)
+{
+    struct sole_voter *voter = &core->sole_voter;
+    uint8_t record[SOLE_VOTER_BYTES] = {(uint8_t)state};
+    if (voter->state == SOLE_VOTER_WAITING)
+        majority_voters_changed(core);
+    voter->state = state;
+    voter->stored_at = core->now;
+    registers_set_abstaining(core->registers, state == SOLE_VOTER_WAITING);
+    store_be(record + 1, voter->peer, 8);
+    store_be(record + 9, core->now.boot_ms, 8);
+    store_be(record + 17, core->now.wall_ms, 8);
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
+                    bytes_of_string(SOLE_VOTER_KEY),
+                    (struct bytes){record, state == SOLE_VOTER_NONE ? 0 : sizeof(record)});
+}
+
+void sole_voter_restore(struct core *core, struct bytes key, struct bytes payload)
+{
+    if (bytes_equal_string(key, SOLE_VOTER_KEY) && payload.size_bytes == SOLE_VOTER_BYTES &&
+        payload.data[0] <= SOLE_VOTER_CONFIRMED)
+        core->sole_voter =
+            (struct sole_voter){.state = (enum sole_voter_state)payload.data[0],
+                                .peer = load_be(payload.data + 1, 8),
+                                .stored_at = {.boot_ms = load_be(payload.data + 9, 8),
+                                              .wall_ms = load_be(payload.data + 17, 8)}};
+}
+
+static bool is_sole_voter(const struct core *core)
+{
+    const struct register_roster *roster = registers_roster(core->registers);
+    return roster->voters_count == 1 && roster->voters[0] == core->node;
+}
+
+/* Returns the number of nodes that could take over, and the node if there is only one. */
+static size_t count_rivals(const struct core *core, uint64_t *ret_only)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (!view.self && view.status != MEMBER_LEFT && !removals_lists(core, view.node) &&
+            !member_is_superseded(core->members, view.node))
+            *ret_only = count++ == 0 ? view.node : 0;
+    }
+    return count;
+}
+
+/* A query without an origin gets a response even if the rosters are equal. */
+static void query_rival(struct core *core)
+{
+    struct member_view live[MEMBER_PICK_MAX];
+    buf_auto_t payload = BUF_INIT;
+    const bool has_live = member_pick(core->members, 1, 0, NULL, NULL, live) == 1;
+    wire_put_roster_query(&payload, &(struct wire_roster_query){.origin = 0});
+    send_to_node(core, has_live ? live[0].node : core->sole_voter.peer, bytes_of_buf(&payload));
+    core->sole_voter.query_boot_ms = core->now.boot_ms + ROSTER_QUERY_MS;
+}
+
+/* Either clock alone can repeat after a boot. */
+static bool was_just_voting(const struct core *core)
+{
+    const struct instant then = core->sole_voter.stored_at, now = core->now;
+    return core->sole_voter.state == SOLE_VOTER_ALONE && now.boot_ms >= then.boot_ms &&
+           now.boot_ms - then.boot_ms < ALONE_VALID_MS && now.wall_ms >= then.wall_ms &&
+           now.wall_ms - then.wall_ms < ALONE_VALID_MS;
+}
+
+void sole_voter_start(struct core *core)
+{
+    struct sole_voter *voter = &core->sole_voter;
+    if (!is_sole_voter(core)) {
+        if (voter->state != SOLE_VOTER_NONE)
+            store_sole_voter(core, SOLE_VOTER_NONE);
+    } else if (voter->state == SOLE_VOTER_WAITING ||
+               (voter->state != SOLE_VOTER_CONFIRMED && !was_just_voting(core) &&
+                count_rivals(core, &voter->peer) > 0)) {
+        store_sole_voter(core, SOLE_VOTER_WAITING);
+        query_rival(core);
+    }
+}
+
+void sole_voter_timer(struct core *core)
+{
+    struct sole_voter *voter = &core->sole_voter;
+    const bool is_alone = member_live_count(core->members) == 1 && is_sole_voter(core);
+    if (voter->state == SOLE_VOTER_WAITING) {
+        if (!is_alone && core->now.boot_ms >= voter->query_boot_ms)
+            query_rival(core);
+    } else if (!is_alone || count_rivals(core, &voter->peer) == 0) {
+        if (voter->state != SOLE_VOTER_NONE)
+            store_sole_voter(core, SOLE_VOTER_NONE);
+    } else if (voter->state == SOLE_VOTER_NONE ||
+               (voter->state == SOLE_VOTER_ALONE &&
+                core->now.boot_ms >= voter->stored_at.boot_ms + ALONE_REFRESH_MS)) {
+        store_sole_voter(core, SOLE_VOTER_ALONE);
+    }
+}
+
+void sole_voter_peer_returned(struct core *core)
+{
+    if (core->sole_voter.state == SOLE_VOTER_WAITING)
+        query_rival(core);
+}
+
+/* A node that has joined since the start would only repeat this node's own roster. */
+void sole_voter_heard(struct core *core, uint64_t node)
+{
+    const uint64_t peer = core->sole_voter.peer;
+    if (core->sole_voter.state == SOLE_VOTER_WAITING &&
+        (peer == 0 || peer == node || member_is_superseded(core->members, peer) ||
+         !is_sole_voter(core)))
+        store_sole_voter(core, SOLE_VOTER_NONE);
+}
+
+void sole_voter_confirm(struct core *core)
+{
+    store_sole_voter(core, SOLE_VOTER_CONFIRMED);
+}
