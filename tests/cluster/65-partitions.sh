@@ -99,6 +99,14 @@ case_both_sides_of_a_partition_work_and_become_one() {
     expect_match "a write that has no coordinator" "majority of the voters" "$output"
     expect_fail 1 machine_exec m1 shoal image rm shoal.example/any:1
     expect_match "the removal of an image" "majority of the voters" "$output"
+    expect_fail 1 machine_exec m1 shoal label node m1 side=left
+    expect_match "a node's label" "majority of the voters" "$output"
+    expect_match "a login" "majority of the voters" \
+        "$(machine_exec m1 curl -sS -X POST --unix-socket /run/shoal/shoal.sock http://shoal/shoal/v1/session)"
+    expect_fail 1 machine_exec m1 shoal image load -n default - <"$SHOAL_CACHE/images/busybox-1.tar"
+    expect_match "a namespace's image" "majority of the voters" "$output"
+    machine_exec m1 shoal cordon m2
+    machine_exec m1 shoal uncordon m2
     # Neither of these could be undone if it lost.
     expect_fail 1 eval 'held_config_map "" | machine_exec m1 shoal apply -f -'
     expect_match "the last finalizer" "majority of the voters" "$output"

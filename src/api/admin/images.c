@@ -4,6 +4,7 @@
 #include "admin.h"
 #include "api/host/images.h"
 #include "lookup/lookup.h"
+#include "shoal/majority.h"
 
 const char *images_namespace(const struct api_request *request)
 {
@@ -126,7 +127,8 @@ void images_load_begin(struct api_request *request)
         (!namespace_exists(api, namespace_name) || namespace_is_terminating(api, namespace_name)))
         (void)error_set(&load->error, ERROR_NOT_FOUND,
                         "namespace %s does not exist or is being deleted", namespace_name);
-    else if (api->host.images->load_begin(api->host.context, namespace_name, &load->handle,
+    else if ((namespace_name != NULL && core_require_majority(api->host.core, &load->error) < 0) ||
+             api->host.images->load_begin(api->host.context, namespace_name, &load->handle,
                                           &load->error) < 0)
         load->handle = NULL;
 }

@@ -11,6 +11,7 @@
 #include "model/validation/node.h"
 #include "node_forward.h"
 #include "nodes.h"
+#include "shoal/majority.h"
 #include "write/drain_warning.h"
 #include "write/write.h"
 
@@ -61,11 +62,29 @@ static bool confirm_cordon(struct api_request *request, const json_t *old, const
     return respond_allows_harm(request);
 }
 
+/* A survivor must be uncordoned to take pods, so only other changes need a majority. */
+static bool changes_only_cordon(const json_t *old, const json_t *node)
+{
+    static const char *const paths[] = {"metadata.labels", "metadata.annotations", "spec.taints"};
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        const json_t *before = field_at(old, paths[i]), *after = field_at(node, paths[i]);
+        if (before != after && !json_equal(before, after))
+            return false;
+    }
+    return true;
+}
+
 static bool change_node(struct write *write)
 {
     struct api_request *request = write->request;
     const struct api_host *host = &write->api->host;
     const char *dry_run = request_query(request, "dryRun");
+    struct error error = ERROR_INIT;
+    if (!write_is_apply(request) && !changes_only_cordon(write->current, write->document) &&
+        core_require_majority(host->core, &error) < 0) {
+        respond_error(request, error.code, error.message);
+        return false;
+    }
     if (!confirm_cordon(request, write->current, write->document))
         return false;
     if (dry_run == NULL || dry_run[0] == '\0') {

@@ -493,7 +493,8 @@ static void serve_route(struct api_request *request)
         bans_delete,       credentials_add_token,  credentials_create,   credentials_restore,
         entry_defer_node,  entry_restore_provider, entry_restore_record, offsite_disable,
         oidc_put,          quarantines_release,    receivers_delete,     receivers_put,
-        receivers_restore, set_aside_restore,      images_remove,        offsite_request_verify};
+        receivers_restore, set_aside_restore,      images_remove,        offsite_request_verify,
+        session_create};
     struct error error = ERROR_INIT;
     bool writes = request->route->handle == offsite_start_operation &&
                   strcmp(request->name, "configure") == 0;
