@@ -60,6 +60,69 @@ case_a_compose_service_stays_with_its_directory_when_names_change() {
         machine_exec m3 shoal get node m2 -o 'jsonpath={.metadata.labels.shoal\.dev/first-name}'
 }
 
+# _local_volume NAME: prints a PersistentVolume on the node named m2. _local_user NAME: prints its PVC and a workload.
+_local_volume() {
+    say "{apiVersion: v1, kind: PersistentVolume, metadata: {name: $1}, spec: {capacity: {storage: 1Mi}, storageClassName: '',
+        accessModes: [ReadWriteOnce], local: {path: /var/log/files}, nodeAffinity: {required: {nodeSelectorTerms: [
+        {matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [m2]}]}]}}}}"
+}
+_local_user() {
+    say "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: $1}, spec: {volumeName: $1, storageClassName: '',
+        accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: $1}, spec: {selector: {matchLabels: {app: $1}}, template: {
+        metadata: {labels: {app: $1}}, spec: {volumes: [{name: data, persistentVolumeClaim: {claimName: $1}}], containers: [
+        {name: main, image: 'shoal.example/busybox:1', command: [sleep, '9999'], volumeMounts: [{name: data, mountPath: /data}]}]}}}}"
+}
+
+case_a_local_volume_does_not_follow_a_name_to_another_machine() {
+    local name
+    discard_cluster
+    machines_make 3
+    cluster_start 3
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    for name in m1 m2; do machine_exec "$name" sh -c "mkdir /var/log/files; echo disk-$name >/var/log/files/mark"; done
+    for name in bound free; do _local_volume "$name" | machine_exec m3 shoal apply -f -; done
+    _local_user bound | machine_exec m3 shoal apply -f -
+    expect_soon_match 30 "the first pod" disk-m2 machine_exec m3 shoal exec deployment/bound -- cat /data/mark
+    expect_soon_match 30 "three voters" '^3$' voters m3
+    machine_power_off m2
+    _restart_as m1 m2
+    _local_volume new | machine_exec m3 shoal apply -f -
+    for name in free new; do _local_user "$name" | machine_exec m3 shoal apply -f -; done
+    expect_soon_match 60 "a volume for the new name" disk-m1 machine_exec m3 shoal exec deployment/new -- cat /data/mark
+    sleep 35 # The node reviews its volumes in this time.
+    for name in bound free; do expect_fail 1 machine_exec m3 shoal exec "deployment/$name" -- true; done
+    machine_exec m1 shoal label node m2 shoal.dev/renamed-at-
+    for name in bound free; do
+        expect_soon_match 60 "$name, on the user's word" disk-m1 machine_exec m3 shoal exec "deployment/$name" -- cat /data/mark
+    done
+    discard_cluster
+}
+
+case_a_repaired_node_keeps_its_names_and_its_bans() {
+    discard_cluster
+    machines_make 3
+    cluster_start 3
+    _restart_as m2 other
+    machine_power_off m3
+    machine_exec m2 shoal node ban m3
+    machine_power_off m1
+    machine_signal m2 agent TERM
+    await 10 _machine_has_no_agent m2
+    machine_exec m2 env PYTHONPATH="$SHOAL_ROOT/tests/cluster/chaos" /usr/bin/python3 -B -c 'import state_file
+with open("/var/lib/shoal/state.mdb", "r+b") as file:
+    file.seek(next(value for key, value in state_file.tables(file.read())["objects"] if key.startswith(b"bans."))[0])
+    file.write(b"damage")'
+    expect_match "the repair" "bans.shoal.dev.*new identity" "$(machine_exec m2 shoal admin state repair)"
+    machine_exec m2 shoal admin state repair --accept-loss
+    machine_spawn m2 agent shoal agent
+    expect_soon_match 30 "the ban, which no peer has sent" m3 machine_exec m2 shoal node ban
+    expect_equal "the names" "other m2" "$(machine_exec m2 shoal get nodes -o json |
+        jq -r '.items[] | select(.status.shoal.self).metadata | .name + " " + .labels["shoal.dev/first-name"]')"
+    discard_cluster
+}
+
 _set_clock_offset() { # SECONDS
     machine_exec m1 /usr/bin/python3 -c 'import os, struct, sys
 os.write(os.open("/etc/shoal/clock-offset", os.O_WRONLY | os.O_CREAT), struct.pack("q", int(sys.argv[1])))' "$1"

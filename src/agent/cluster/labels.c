@@ -176,6 +176,22 @@ static void save_labels(struct agent *agent, json_t *stored)
     state_put_meta(agent, LABELS_KEY, text);
 }
 
+void labels_note_rename(struct agent *agent)
+{
+    json_t *stored = json_object();
+    json_auto_t *patch = json_pack("{s:{s:o}}", "labels", MODEL_LABEL_RENAMED_AT,
+                                   json_sprintf("%llu", (unsigned long long)agent_now().wall_ms));
+    (void)json_object_update(stored, agent->cluster->labels);
+    (void)json_object_update_recursive(stored, patch);
+    save_labels(agent, stored);
+}
+
+wall_ms_t labels_renamed_at(const struct agent *agent)
+{
+    const json_t *changes = json_object_get(agent->cluster->labels, "labels");
+    return strtoull(json_text(json_object_get(changes, MODEL_LABEL_RENAMED_AT)), NULL, 10);
+}
+
 bool labels_detect_gpus(struct agent *agent)
 {
     const json_t *previous = json_object_get(agent->cluster->labels, "gpus");

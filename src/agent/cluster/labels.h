@@ -33,5 +33,9 @@ void labels_set(void *context, const json_t *node);
 int labels_add(struct agent *agent, json_t *labels, struct error *error);
 /* Reports the current labels, taints and devices to the core. */
 void labels_report(struct agent *agent);
+/* Sets MODEL_LABEL_RENAMED_AT like a user's label, so that a user can remove it. */
+void labels_note_rename(struct agent *agent);
+/* Returns 0 without that label. */
+wall_ms_t labels_renamed_at(const struct agent *agent);
 
 #endif

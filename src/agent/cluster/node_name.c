@@ -117,6 +117,7 @@ int node_name_restore(struct agent *agent, struct error *error)
     } else if (differs) {
         agent_warn("node %s is now named %s; update the workloads that select it by name",
                    names.last, agent->name);
+        labels_note_rename(agent);
         if (disk_each(agent->disk, DISK_MEMBERS, note_names, &names, error) < 0)
             return -1;
         /* A rename that ends a name conflict leaves the name to the other node. */
@@ -145,6 +146,8 @@ void node_name_check(struct agent *agent)
     if (strcmp(agent->cluster->first_name, agent->name) != 0)
         return;
     core_each_member(agent->core, yield_first_name, agent);
-    if (strcmp(agent->cluster->first_name, agent->name) != 0)
-        labels_report(agent);
+    if (strcmp(agent->cluster->first_name, agent->name) == 0)
+        return;
+    labels_note_rename(agent);
+    labels_report(agent);
 }

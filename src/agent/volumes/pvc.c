@@ -5,7 +5,9 @@
 
 #include "agent_internal.h"
 #include "api/api.h"
+#include "base/bytes.h"
 #include "base/memory.h"
+#include "cluster/labels.h"
 #include "host_info.h"
 #include "jobs.h"
 #include "model/admission/pod_security.h"
@@ -60,8 +62,15 @@ bool pvc_of_binding(const struct agent *agent, const struct core_object *binding
            memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;
 }
 
-bool pvc_binding_names_this_node(const struct agent *agent, const struct model_binding *binding)
+bool pvc_binding_names_this_node(const struct agent *agent, const struct bound_pvc *bound)
 {
+    const struct model_binding *binding = &bound->binding;
+    struct core_member owner;
+    /* After a rename of either node, equal names no longer suggest the same host. */
+    if (labels_renamed_at(agent) > bound->bound_wall_ms ||
+        (core_member(agent->core, binding->node, &owner) &&
+         !bytes_equal_string(owner.record->name, agent->name)))
+        return false;
     return strncmp(binding->node_name, agent->name, sizeof(binding->node_name) - 1) == 0;
 }
 

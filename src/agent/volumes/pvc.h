@@ -25,7 +25,7 @@ bool pvc_of_binding(const struct agent *agent, const struct core_object *binding
  */
 json_t *pvc_first_manifest(const struct core_object *claim);
 /* Returns true if the binding's node has or had this node's name. */
-bool pvc_binding_names_this_node(const struct agent *agent, const struct model_binding *binding);
+bool pvc_binding_names_this_node(const struct agent *agent, const struct bound_pvc *bound);
 /* Returns true if the PVC may have had data that this disk has no record of: it was moved or failed
  * over here, or the node's state was restored onto an empty disk or from an older disk image. Such
  * a volume must not be created empty. */

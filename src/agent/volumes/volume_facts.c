@@ -123,7 +123,7 @@ static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry
     }
     facts->binding.node = bound.binding.node;
     facts->binding.names_volume = names_volume;
-    facts->binding.names_host = pvc_binding_names_this_node(agent, &bound.binding);
+    facts->binding.names_host = pvc_binding_names_this_node(agent, &bound);
     facts->binding.presence = volume_facts_presence(agent, bound.binding.node);
     facts->binding.promoting = bound.binding.promoting;
     facts->binding.history =

@@ -197,7 +197,7 @@ static bool note_expected(void *context, const struct core_object *object)
         !pvc_of_binding(agent, object, &bound) || bound.binding.anywhere || bound.binding.promoting)
         return true;
     bool own = bound.binding.node == agent->identity.id;
-    if (!own && !pvc_binding_names_this_node(agent, &bound.binding))
+    if (!own && !pvc_binding_names_this_node(agent, &bound))
         return true;
     enum volume_presence presence = volume_facts_presence(agent, bound.binding.node);
     review->undecided = review->undecided || presence == VOLUME_NODE_UNSURE;

@@ -401,6 +401,8 @@ const struct model_own_name model_own_names[] = {
     {MODEL_ANNOTATION_CAPACITY, NULL,
      "On a PersistentVolume: how much of the request its node provides.", TEXT},
     {"shoal.dev/first-name", NULL, "A label of a node that stays when it is renamed.", TEXT},
+    {"shoal.dev/renamed-at", NULL,
+     "When a node got its name, in Unix milliseconds. It binds no older local volume.", TEXT},
     {MODEL_ANNOTATION_ADOPTING, NULL, "Marks a PVC that waits to adopt a volume.", FLAG},
     {MODEL_ANNOTATION_ATTACHED_NODE, NULL, "The node of a VolumeAttachment.", TEXT},
     {MODEL_ANNOTATION_RELEASED, NULL, "The deleted PVC of a PersistentVolume.", TEXT},

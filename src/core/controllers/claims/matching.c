@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "controllers/csi.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/first_name.h"
 #include "model/object/owner.h"
 #include "model/object/reservation.h"
 #include "model/object/storage_class.h"
@@ -233,13 +235,31 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
     model_claim_fini(&search.pvc);
 }
 
+/* Returns true for a host directory whose PersistentVolume named its node before `member` had that
+ * name. */
+static bool predates_name(const struct store_object *object, const struct wire_member *member)
+{
+    struct model_pv pv;
+    int64_t renamed_ms = 0;
+    for (size_t i = 0; i < member->labels_count; i++)
+        if (bytes_equal_string(member->labels[i].name, MODEL_LABEL_RENAMED_AT))
+            (void)model_number_parse((const char *)member->labels[i].value.data,
+                                     member->labels[i].value.size_bytes, &renamed_ms);
+    if (renamed_ms <= (int64_t)object->created_wall_ms || !model_pv_decode(object->body, &pv))
+        return false;
+    const bool is_named =
+        pv.is_on_one_node && !pv.is_provisioned && !pv.is_external && !pv.is_remote;
+    model_pv_fini(&pv);
+    return is_named;
+}
+
 bool pv_is_on_node(const struct store_object *object, const struct wire_member *member)
 {
     struct model_pv decoded;
     bool is_at =
         model_topology_decode(object->body, &decoded) && place_matches_node(&decoded.where, member);
     model_pv_fini(&decoded);
-    return is_at;
+    return is_at && !predates_name(object, member);
 }
 
 void pv_set_sharing(const struct store_object *pv, const struct store_object *pvc,

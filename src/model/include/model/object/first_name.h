@@ -1,7 +1,9 @@
-/* The label that keeps its value when a node is renamed (docs/adr/0270). */
+/* The labels of a node that concern renames (docs/adr/0270). */
 #ifndef SHOAL_MODEL_OBJECT_FIRST_NAME_H
 #define SHOAL_MODEL_OBJECT_FIRST_NAME_H
 
 #define MODEL_LABEL_FIRST_NAME "shoal.dev/first-name"
+/* Unix time in milliseconds. Older references to the name may mean another host. */
+#define MODEL_LABEL_RENAMED_AT "shoal.dev/renamed-at"
 
 #endif
