@@ -51,3 +51,25 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
     expect_match "deleting the lease" '200$' "$(lease m1 DELETE /ctl)"
     then_clean
 }
+
+case_the_only_voter_waits_for_its_peer_after_a_boot() {
+    local command='shoal lease reset --voters-are-lost --off-for-good=m2'
+    discard_cluster
+    machines_make 2
+    cluster_start 2
+    machine_exec m1 shoal create configmap first
+    machine_power_off m1
+    machine_power_on m1
+    cluster_agent_start m1
+    machine_exec m1 shoal create configmap with-peer
+    machine_power_off m1
+    machine_power_off m2
+    machine_power_on m1
+    cluster_agent_start m1
+    expect_soon_match 30 "the advice of status" "$command" machine_exec m1 shoal status
+    expect_fail 1 machine_exec m1 shoal create configmap alone
+    expect_match "the advice of a write" "$command" "$output"
+    machine_exec m1 sh -c "$command"
+    machine_exec m1 shoal create configmap alone
+    discard_cluster
+}
