@@ -121,3 +121,18 @@ case_a_directory_is_converted_with_one_restart_and_a_restore_keeps_the_file_syst
     machine_exec m1 shoal delete deployment/books pvc/books pvc/copy
     then_clean
 }
+
+# The hooks write at the worst moment: after the node has checked the space, and before it takes the snapshot.
+case_a_snapshot_is_repeated_if_writes_take_its_headroom() {
+    given_cluster
+    _apply_books 'shoal.dev/filesystem: dedicated' 200Mi
+    machine_exec m1 shoal patch deployment books -p '{"spec":{"template":{"metadata":{"annotations":{
+        "shoal.dev/pre-snapshot-command": "echo pre >>/data/hooks; ! mkdir /data/once || fallocate -l 450M /data/large",
+        "shoal.dev/post-snapshot-command": "echo post >>/data/hooks; rm -f /data/large"}}}}}'
+    machine_exec m1 shoal rollout status deployment/books
+    machine_exec m1 shoal volume snapshot books copy
+    expect_equal "the hooks" "pre post pre post" "$(_in_books m1 'cat /data/hooks' | xargs)"
+    expect_equal "the failures" "" "$(machine_exec m1 shoal get events | grep 'too full' || true)"
+    machine_exec m1 shoal delete deployment/books pvc/books pvc/copy
+    then_clean
+}

@@ -108,6 +108,7 @@ static int choose_for_filesystem(struct capture_tree *tree, struct error *error)
     tree->capture.tree.filesystem_id = is_in_place ? 0 : tree->source.filesystem_id;
     tree->capture.tree_id = is_in_place ? tree->id : tree->source.filesystem_id;
     tree->free_bytes = 0;
+    tree->had_headroom = tree->free_bytes_min > 0 && space.free_bytes >= tree->free_bytes_min;
     tree->method = CAPTURE_SNAPSHOT;
     return is_in_place ? use_in_place(tree, from_fd, error) : 0;
 }

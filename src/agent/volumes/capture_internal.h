@@ -44,6 +44,7 @@ struct capture_tree {
     uint64_t snapshot_id;          /* 0 if there is none. */
     uint64_t limit_bytes;          /* The size that the file system enforces, or 0. */
     uint64_t free_bytes_min;       /* What a snapshot needs. */
+    bool had_headroom;             /* That much was free when the round began. */
     uint64_t free_bytes;           /* In the file system, when the snapshot was taken. */
     bool is_idle;                  /* No pod wrote to the volume when the last round began. */
     bool was_revoked;              /* A pod has started while the volume was read in place. */

@@ -91,6 +91,7 @@ static void run_step(struct capture_round *round, void (*begin)(void *agent, voi
 static void begin_pre_hooks(void *agent, void *context)
 {
     struct capture_round *round = context;
+    capture_hooks_free(round->hooks);
     round->hooks = capture_hooks_new(agent, round->paths, round->trees_count);
     capture_hooks_run_pre(round->hooks, &round->error, on_step_done, round);
 }
@@ -206,9 +207,8 @@ static int freeze_and_copy(struct capture_round *round, struct dirtree_pass_cost
     }
 }
 
-void capture_round_run(void *context)
+static void capture_trees(struct capture_round *round)
 {
-    struct capture_round *round = context;
     struct dirtree_pass_cost cost;
     for (size_t i = 0; i < round->trees_count; i++)
         if (capture_copy_begin(round->trees[i], &round->error) < 0)
@@ -224,4 +224,24 @@ void capture_round_run(void *context)
     run_step(round, begin_post_hooks);
     if (round->error.code == ERROR_NONE)
         (void)tidy_trees(round);
+}
+
+/* Pods can use up the space that was freed for a snapshot before it is taken. */
+static bool has_lost_headroom(const struct capture_round *round)
+{
+    for (size_t i = 0; i < round->trees_count; i++)
+        if (round->trees[i]->method == CAPTURE_SNAPSHOT && round->trees[i]->fd < 0)
+            return round->error.code == ERROR_NO_SPACE && round->trees[i]->had_headroom;
+    return false;
+}
+
+void capture_round_run(void *context)
+{
+    struct capture_round *round = context;
+    for (unsigned attempt = 1;; attempt++) {
+        capture_trees(round);
+        if (attempt == ATTEMPTS_MAX || atomic_load(&round->cancelled) || !has_lost_headroom(round))
+            return;
+        round->error = ERROR_INIT;
+    }
 }
