@@ -48,9 +48,10 @@ int offsite_find_volume(const struct offsite *offsite, const char *operand, cons
  * `ret_lines` has the name of the volume, which is not bound yet. */
 int offsite_extract(const struct offsite *offsite, const char *node, const char *claim_key,
                     const json_t *backup, json_t **ret_lines, struct error *error);
-/* Fails, with advice, if a node has a copy of that backup's PVC that may be newer. `disks` has the
- * items of GET /shoal/v1/volumes. */
-int offsite_check_copies(const json_t *backup, const json_t *disks, struct error *error);
+/* Fails, with advice, if a node has a copy of that backup's PVC that may be newer, or is not in
+ * `disks`, which has the items of GET /shoal/v1/volumes. */
+int offsite_check_copies(const struct offsite *offsite, const json_t *backup, const json_t *disks,
+                         struct error *error);
 
 /* ---- restore_offsite.c */
 

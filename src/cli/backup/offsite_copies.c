@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
@@ -27,7 +28,7 @@ static bool is_newest_copy(struct model_copy_choice *choice, const json_t *backu
            !is_being_reclaimed(volume) && model_copy_choose(choice, copy) == MODEL_COPY_NEWER;
 }
 
-int offsite_check_copies(const json_t *backup, const json_t *disks, struct error *error)
+static int check_listed_copies(const json_t *backup, const json_t *disks, struct error *error)
 {
     struct model_copy_choice choice = {.passes_over = false};
     struct model_copy own = {.is_usable = true};
@@ -61,4 +62,22 @@ int offsite_check_copies(const json_t *backup, const json_t *disks, struct error
     return error_set(error, ERROR_CONFLICT,
                      "a node has data that may be newer than the backup of %s%s", time,
                      buf_text(&advice));
+}
+
+int offsite_check_copies(const struct offsite *offsite, const json_t *backup, const json_t *disks,
+                         struct error *error)
+{
+    json_auto_t *nodes = NULL;
+    if (resource_list(offsite->client, &model_kind_node, NULL, &nodes, error) < 0 ||
+        check_listed_copies(backup, disks, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (node, nodes) {
+        const char *name = field_text(node, "metadata.name");
+        if (field_find(disks, "node", name) == NULL)
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "node %s has not listed its volumes, and may have newer data. If it "
+                             "is gone for good, run `shoal node remove %s`",
+                             name, name);
+    }
+    return 0;
 }

@@ -331,18 +331,8 @@ static int check_newest(const struct volume_restore *restore, const struct backu
                         const json_t *disks, struct error *error)
 {
     struct error newer = ERROR_INIT;
-    json_auto_t *nodes = NULL;
-    if (restore->snapshot != NULL || cli_value(restore->offsite->arguments, "as") != NULL)
-        return 0;
-    if (resource_list(restore->offsite->client, &model_kind_node, NULL, &nodes, error) < 0)
-        return -1;
-    JSON_ARRAY_FOREACH (node, nodes)
-        if (strcmp(field_text(node, "status.shoal.state"), "alive") == 0 &&
-            field_find(disks, "node", field_text(node, "metadata.name")) == NULL)
-            (void)error_set(&newer, ERROR_UNAVAILABLE,
-                            "node %s has not listed its volumes, and may have newer data",
-                            field_text(node, "metadata.name"));
-    if (newer.code == ERROR_NONE && offsite_check_copies(pvc->snapshot, disks, &newer) == 0)
+    if (restore->snapshot != NULL || cli_value(restore->offsite->arguments, "as") != NULL ||
+        offsite_check_copies(restore->offsite, pvc->snapshot, disks, &newer) == 0)
         return 0;
     return error_set(error, newer.code,
                      "%.700s. To use the backup anyway, restore only pvc/%s, with --snapshot %.8s",

@@ -115,8 +115,8 @@ static int check_other_copies(const struct replacement *replacement, struct erro
     if (replacement->backup == NULL ||
         volume_on_node(replacement->disks, node_of(replacement->claim),
                        field_text(replacement->claim, "spec.volumeName")) != NULL ||
-        offsite_check_copies(replacement->backup, field_at(replacement->disks, "items"), &newer) ==
-            0)
+        offsite_check_copies(&replacement->offsite, replacement->backup,
+                             field_at(replacement->disks, "items"), &newer) == 0)
         return 0;
     if (!cli_flag(replacement->offsite.arguments, "replace", false))
         return error_set(error, newer.code, "%.900s. To use the backup anyway, add --replace",

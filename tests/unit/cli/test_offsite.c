@@ -268,7 +268,7 @@ START_TEST(a_failure_outside_namespaces_stops_all_workloads)
 }
 END_TEST
 
-START_TEST(the_last_volume_of_a_pvc_is_newer_whatever_its_clock_said)
+START_TEST(the_last_volume_or_a_node_that_is_down_may_have_newer_data)
 {
 #define OLD_VOLUME(fields)                                                                         \
     "{\"items\":[{\"volumes\":[{" fields                                                           \
@@ -283,11 +283,13 @@ START_TEST(the_last_volume_of_a_pvc_is_newer_whatever_its_clock_said)
                              "\"source\":\"persistentvolumeclaims/a/data\"}\n" DONE),
         OK("GET /version", "{}"),
         WOULD_CREATE(PVCS("a"), "data"),
-        OK("GET /shoal/v1/volumes", _i == 0 ? OLD_VOLUME("") : OLD_VOLUME("\"lastBound\":true,")),
-        NO_NODES,
+        OK("GET /shoal/v1/volumes", _i != 1 ? OLD_VOLUME("") : OLD_VOLUME("\"lastBound\":true,")),
+        OK("GET /api/v1/nodes",
+           _i < 2 ? "{\"items\":[]}" : "{\"items\":[{\"metadata\":{\"name\":\"down\"}}]}"),
     };
     struct fake_run run = RESTORE_ALL(script);
-    ck_assert_int_eq(run.code, _i);
+    ck_assert_int_eq(run.code, _i > 0);
+    ck_assert((strstr(run.err, "shoal node remove down") != NULL) == (_i == 2));
     fake_run_fini(&run);
 }
 END_TEST
@@ -827,7 +829,7 @@ int main(void)
     tcase_add_test(tcase, a_pvc_that_was_waiting_for_its_data_is_reported);
     tcase_add_loop_test(tcase, a_failure_stops_only_its_namespace, 0, 3);
     tcase_add_test(tcase, a_failure_outside_namespaces_stops_all_workloads);
-    tcase_add_loop_test(tcase, the_last_volume_of_a_pvc_is_newer_whatever_its_clock_said, 0, 2);
+    tcase_add_loop_test(tcase, the_last_volume_or_a_node_that_is_down_may_have_newer_data, 0, 3);
     tcase_add_test(tcase, a_copy_is_restored_from_its_own_backup_with_its_replicas);
     tcase_add_loop_test(tcase, generated_objects_precede_their_owner_and_get_it_back, 0, 4);
     tcase_add_loop_test(tcase, a_pvc_keeps_its_owners_unless_it_is_a_copy, 0, 2);
