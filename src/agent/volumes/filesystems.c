@@ -1,5 +1,6 @@
 #include "filesystems.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -182,7 +183,7 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
     }
     int result =
         volume_fs_maintain(agent->options->data_dir, fs->id, pass->request, &pass->usage, &error);
-    if (result < 0 && is_kept)
+    if (result < 0 && is_kept && error.errnum != EWOULDBLOCK)
         (void)error_set(&pass->error, error.code, "the file system of %s %.100s: %.800s",
                         fs->role == VOLUME_FS_VOLUME ? "volume" : "the replica of volume", fs->name,
                         error.message);

@@ -156,7 +156,7 @@ void volume_fs_each(const char *data_dir, void (*visit)(void *context, const str
 static int destroy_filesystem(int volumes_fd, uint64_t id)
 {
     char name[FS_ID_BYTES];
-    int fs_fd = volume_fs_lock(volumes_fd, id, &ERROR_INIT);
+    int fs_fd = volume_fs_lock(volumes_fd, id, true, &ERROR_INIT);
     if (fs_fd < 0)
         return errno == ENOENT ? 0 : -1;
     volume_fs_unmount(fs_fd);

@@ -166,7 +166,7 @@ bool volume_fs_create_replacement(const char *data_dir, int volumes_fd, int dir_
         return false;
     reclaim_space(data_dir, id, volume_fs_base_bytes(sizing.dedicated_bytes), sizing.cancelled);
     int fs_fd =
-        space_of_fd(volumes_fd, &host) < 0 ? -1 : volume_fs_lock(volumes_fd, id, &ERROR_INIT);
+        space_of_fd(volumes_fd, &host) < 0 ? -1 : volume_fs_lock(volumes_fd, id, true, &ERROR_INIT);
     if (fs_fd < 0)
         return false;
     const struct volume_fs_usage usage = read_usage(data_dir, id);

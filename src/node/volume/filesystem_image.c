@@ -38,12 +38,12 @@ const char *volume_fs_name(uint64_t id, char ret_name[static FS_ID_BYTES])
     return ret_name;
 }
 
-int volume_fs_lock(int volumes_fd, uint64_t id, struct error *error)
+int volume_fs_lock(int volumes_fd, uint64_t id, bool waits, struct error *error)
 {
     char name[FS_ID_BYTES], path[PATH_BYTES];
     (void)snprintf(path, sizeof(path), FILESYSTEMS "/%s", volume_fs_name(id, name));
     int fd = volume_open_directory(volumes_fd, path, false);
-    if (fd >= 0 && TEMP_FAILURE_RETRY(flock(fd, LOCK_EX)) == 0)
+    if (fd >= 0 && TEMP_FAILURE_RETRY(flock(fd, waits ? LOCK_EX : LOCK_EX | LOCK_NB)) == 0)
         return fd;
     fd_close(fd);
     return error_set_errno(error, errno, "cannot open %s", path);
@@ -170,7 +170,7 @@ void volume_fs_retire(const char *data_dir, const struct volume_fs *fs)
 {
     char path[NAME_MAX + PATH_BYTES];
     fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
-    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, fs->id, &ERROR_INIT);
+    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, fs->id, false, &ERROR_INIT);
     if (fs_fd < 0)
         return;
     if (is_mounted(fs_fd) && volume_fs_count_links(volumes_fd, fs->id) == 1) {

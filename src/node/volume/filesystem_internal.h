@@ -60,7 +60,7 @@ void volume_fs_enlarge(const char *data_dir, uint64_t id, uint64_t size_bytes,
 
 const char *volume_fs_name(uint64_t id, char ret_name[static FS_ID_BYTES]);
 /* Opens and locks the file system's directory. */
-int volume_fs_lock(int volumes_fd, uint64_t id, struct error *error);
+int volume_fs_lock(int volumes_fd, uint64_t id, bool waits, struct error *error);
 void volume_fs_unlock(int fs_fd);
 /* Opens `path` in the mounted file system. */
 int volume_fs_open(const char *data_dir, uint64_t id, const char *path, struct error *error);

@@ -105,7 +105,7 @@ int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_reque
                        struct volume_fs_usage *ret_usage, struct error *error)
 {
     fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, error);
-    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, error);
+    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, false, error);
     if (fs_fd < 0)
         return -1;
     volume_fs_recall_loan(volumes_fd, fs_fd);
@@ -120,7 +120,7 @@ void volume_fs_enlarge(const char *data_dir, uint64_t id, uint64_t size_bytes,
     struct volume_fs_usage usage;
     struct space host;
     fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
-    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, &ERROR_INIT);
+    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, true, &ERROR_INIT);
     if (fs_fd < 0)
         return;
     size_bytes = size_bytes / MIB * MIB;

@@ -1,10 +1,12 @@
 /* Tests dedicated file systems with real loop devices, in a private mount namespace. The data
  * directory "a" has the volume, and "b" has its replica. */
 #include <check.h>
+#include <errno.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -117,6 +119,21 @@ START_TEST(a_size_is_enforced_and_can_be_raised)
     ck_assert_uint_eq(maintain(id, MIB).size_bytes, 258 * MIB);
     ck_assert_uint_eq(maintain(id, 200 * MIB).size_bytes, 706 * MIB);
     shell("sync -f " VOLUME " && fallocate -l 300M " VOLUME "/more");
+}
+END_TEST
+
+START_TEST(maintenance_does_not_wait_for_a_restore)
+{
+    char path[128];
+    struct error busy = ERROR_INIT;
+    const uint64_t id = create_volume(MIB);
+    (void)snprintf(path, sizeof(path), IMAGES "/%016llx", (unsigned long long)id);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ck_assert_int_eq(flock(fd, LOCK_EX), 0);
+    (void)volume_fs_maintain("a", id, (struct volume_fs_request){.growth = VOLUME_FS_FIXED},
+                             &(struct volume_fs_usage){0}, &busy);
+    ck_assert(close(fd) == 0 && busy.errnum == EWOULDBLOCK);
+    (void)maintain(id, MIB);
 }
 END_TEST
 
@@ -622,6 +639,7 @@ int main(void)
         tcase_set_timeout(tcase, 120);
         tcase_add_checked_fixture(tcase, setup, NULL);
         tcase_add_test(tcase, a_size_is_enforced_and_can_be_raised);
+        tcase_add_test(tcase, maintenance_does_not_wait_for_a_restore);
         tcase_add_test(tcase, a_full_host_leaves_the_volume_its_space);
         tcase_add_test(tcase, a_host_without_room_gives_a_directory);
         tcase_add_test(tcase, a_failed_mkfs_leaves_nothing_behind);

@@ -77,7 +77,8 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
                         const struct space *host);
 /* Returns true if the file system is mounted. Fast. */
 bool volume_fs_is_mounted(const char *data_dir, uint64_t id);
-/* Mounts the file system if necessary, and gives it the size that `volume_fs_plan` returns. */
+/* Mounts the file system if necessary, and gives it the size that `volume_fs_plan` returns. Fails
+ * with EWOULDBLOCK while another thread changes it, as a restore may for minutes. */
 int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_request request,
                        struct volume_fs_usage *ret_usage, struct error *error);
 /* Frees the space of overwritten data (`dirtree_compact`), and returns the bytes that it rewrote.
