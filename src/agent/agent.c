@@ -318,19 +318,34 @@ static int open_all(struct agent *agent, struct error *error)
 
 /* ---- shutdown; pods and the shim keep running */
 
+#define CLOSE_MS_MAX 60000
+
 static void close_if_owned(uv_handle_t *handle, void *agent)
 {
     if (handle->data == agent && !uv_is_closing(handle))
         uv_close(handle, NULL);
 }
 
+/* Nothing interrupts a thread on a mount that hangs. The next agent recovers as from a crash. */
+static void on_close_overdue(uv_timer_t *timer)
+{
+    const struct agent *agent = timer->data;
+    agent_warn("exiting although a background task has not stopped; a mount may be hung. %s",
+               agent->fatal.message);
+    _exit(agent->fatal.code != ERROR_NONE);
+}
+
 static void close_all(struct agent *agent)
 {
+    uv_timer_t overdue;
+    agent_timer_init(agent, &overdue);
+    uv_update_time(agent->loop);
+    (void)uv_timer_start(&overdue, on_close_overdue, CLOSE_MS_MAX, 0);
+    uv_unref((uv_handle_t *)&overdue);
     agent->closing = agent->shut_down = true;
     listeners_close(agent);
     https_close(agent);
     builds_close(agent);
-    jobs_cancel(agent->jobs);
     captures_close(agent);
     identity_close(agent);
     ingress_drain_close(agent);
@@ -488,6 +503,8 @@ int agent_run(const struct agent_options *options, struct error *error)
             result = -1;
         }
     }
+    if (result < 0)
+        agent->fatal = *error;
     close_all(agent);
     free_all(agent);
     ASSERT(uv_loop_close(&loop) == 0);

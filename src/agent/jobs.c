@@ -113,17 +113,11 @@ static void on_jobs_closed(uv_handle_t *handle)
     mem_free(jobs);
 }
 
-void jobs_cancel(struct jobs *jobs)
-{
-    if (jobs != NULL)
-        atomic_store(&jobs->closing, true);
-}
-
 void jobs_close(struct jobs *jobs)
 {
     if (jobs == NULL)
         return;
-    jobs_cancel(jobs);
+    atomic_store(&jobs->closing, true);
     while (jobs->running_count > 0)
         (void)uv_run(jobs->loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&jobs->wakeup, on_jobs_closed);

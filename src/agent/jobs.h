@@ -12,8 +12,6 @@ struct jobs;
 struct jobs *jobs_new(uv_loop_t *loop, void *owner);
 /* Waits for all running jobs. The memory is freed when the loop next runs. Accepts NULL. */
 void jobs_close(struct jobs *jobs);
-/* Only sets `jobs_closing`. */
-void jobs_cancel(struct jobs *jobs);
 /* Returns a flag that `jobs_close` sets. Jobs without their own cancellation flag must stop when it
  * is set. */
 const atomic_bool *jobs_closing(const struct jobs *jobs);

@@ -14,7 +14,6 @@
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
-#include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
@@ -140,8 +139,8 @@ int target_open(const struct agent *agent, const json_t *settings, const atomic_
         return error_set(error, ERROR_INVALID,
                          "the storage must be s3:https://HOST/BUCKET[/PREFIX] or the absolute path "
                          "of a directory");
-    if (!pool_await_path(url, jobs_closing(agent->jobs)))
-        return error_set(error, ERROR_UNAVAILABLE, "the agent is stopping");
+    if (!pool_await_path(url, UINT64_MAX, cancelled))
+        return error_set(error, ERROR_UNAVAILABLE, "canceled while waiting for the file system");
     ret_target->is_on_local_disk =
         share_disk(url, "/") || share_disk(url, agent->options->data_dir);
     const struct storage_options options = {

@@ -8,7 +8,6 @@
 #include "agent_internal.h"
 #include "capture_internal.h"
 #include "dirtree/mirror.h"
-#include "jobs.h"
 #include "os/file.h"
 #include "pool/child.h"
 #include "volume/filesystem.h"
@@ -117,8 +116,8 @@ int capture_copy_begin(struct capture_tree *tree, struct error *error)
 {
     capture_copy_drop(tree);
     if (!volume_is_data_path(tree->agent->options->data_dir, tree->source.path) &&
-        !pool_await_path(tree->source.path, jobs_closing(tree->agent->jobs)))
-        return error_set(error, ERROR_UNAVAILABLE, "the agent is stopping");
+        !pool_await_path(tree->source.path, UINT64_MAX, &tree->round->cancelled))
+        return error_set(error, ERROR_UNAVAILABLE, "canceled while waiting for the file system");
     if (tree->source.filesystem_id == 0)
         return tree->mirror == NULL ? choose_for_directory(tree, error) : 0;
     tree->free_bytes_min =

@@ -16,7 +16,8 @@
 
 /* Includes those that were canceled, but that the kernel does not let exit. */
 #define CHILDREN_MAX 1024
-#define PATH_POLL_US 20000
+#define PATH_POLL_MS 20
+#define KILL_MS_MAX  500
 
 /* Exists until its process has been reaped. */
 struct pool_child {
@@ -118,13 +119,22 @@ static int query_file_system(void *path)
     return statfs(*(const char **)path, &(struct statfs){0}) < 0;
 }
 
-bool pool_await_path(const char *path, const atomic_bool *closing)
+static bool await_exit(pid_t pid, uint64_t ms_max, const atomic_bool *cancelled)
 {
-    const pid_t pid = fork_child(query_file_system, (void *)&path);
-    while (pid > 0 && waitpid(pid, NULL, WNOHANG) == 0) {
-        if (atomic_load(closing))
-            return false; /* The child is killed when this thread exits. */
-        (void)usleep(PATH_POLL_US);
+    for (uint64_t ms = 0; waitpid(pid, NULL, WNOHANG) == 0; ms += PATH_POLL_MS) {
+        if (ms >= ms_max || (cancelled != NULL && atomic_load(cancelled)))
+            return false;
+        uv_sleep(PATH_POLL_MS);
     }
     return true;
+}
+
+bool pool_await_path(const char *path, uint64_t ms_max, const atomic_bool *cancelled)
+{
+    const pid_t pid = fork_child(query_file_system, (void *)&path);
+    if (pid < 0 || await_exit(pid, ms_max, cancelled))
+        return true;
+    (void)kill(pid, SIGKILL);
+    (void)await_exit(pid, KILL_MS_MAX, NULL); /* One that exits later stays a zombie. */
+    return false;
 }

@@ -2,15 +2,22 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include <linux/openat2.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
 #include "common/arena.h"
+#include "os/file.h"
+#include "pool/child.h"
 
+#define DEVICE_WAIT_MS   2000
 #define DEVICE_DEPTH_MAX 3 /* /dev/bus/usb/001/002 is two levels below /dev/bus/usb. */
 
 struct device_search {
@@ -42,6 +49,19 @@ static int add_host_device(struct device_search *search, const struct runtime_fi
     return 0;
 }
 
+/* This thread starts all pods, so a child process tries a path that leaves /dev's file system. */
+static int await_device_path(const char *path, struct error *error)
+{
+    const struct open_how how = {.flags = O_PATH | O_CLOEXEC,
+                                 .resolve = RESOLVE_BENEATH | RESOLVE_NO_XDEV};
+    fd_auto_t dev_fd = open("/dev", O_PATH | O_CLOEXEC);
+    fd_auto_t fd = (int)syscall(SYS_openat2, dev_fd, path + strlen("/dev/"), &how, sizeof(how));
+    if (fd >= 0 || errno == ENOENT || pool_await_path(path, DEVICE_WAIT_MS, NULL))
+        return 0;
+    return error_set(error, ERROR_UNAVAILABLE, "the file system of device %.200s does not respond",
+                     path);
+}
+
 /* As in Docker, only the path that the container names may be a symbolic link. */
 static int find_host_devices(struct device_search *search, const struct runtime_file *file,
                              int depth, struct error *error)
@@ -62,6 +82,8 @@ static int find_host_devices(struct device_search *search, const struct runtime_
             continue;
         (void)snprintf(source, sizeof(source), "%s/%s", file->source, entry->d_name);
         (void)snprintf(target, sizeof(target), "%s/%s", file->target, entry->d_name);
+        if (entry->d_type == DT_DIR && (result = await_device_path(source, error)) < 0)
+            break;
         result = find_host_devices(
             search,
             &(struct runtime_file){.source = source, .target = target, .writable = file->writable},
@@ -81,7 +103,8 @@ int host_devices_resolve(struct runtime_container *container, struct arena *aren
         search.devices[search.count++] = container->devices[i];
     for (size_t i = 0; i < container->host_devices_count; i++) {
         search.found_count = 0;
-        if (find_host_devices(&search, &container->host_devices[i], 0, error) < 0)
+        if (await_device_path(container->host_devices[i].source, error) < 0 ||
+            find_host_devices(&search, &container->host_devices[i], 0, error) < 0)
             return -1;
         if (search.found_count == 0)
             return error_set(error, ERROR_INVALID, "%s is not a device, and contains none",

@@ -1,14 +1,19 @@
 /* Tests what a container's devices bring along: hooks, libraries and locked memory. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "base/memory_auto.h"
+#include "common/arena.h"
 #include "common/fs.h"
+#include "launch/host_devices.h"
 #include "os/file.h"
+#include "pool/child.h"
 #include "rig.h"
 #include "runtime/active_pods.h"
 
@@ -294,6 +299,31 @@ START_TEST(devices_of_the_host_are_found_by_their_path)
 }
 END_TEST
 
+/* A FUSE mount without a server never responds. */
+START_TEST(the_wait_for_a_hung_path_ends)
+{
+    char options[64];
+    struct error error = ERROR_INIT;
+    struct arena arena = {0};
+    const struct runtime_file device = {.source = _i == 0 ? "/dev/shm/hung/a" : "/dev/shm",
+                                        .target = "/dev/a"};
+    struct runtime_container container = {.host_devices = &device, .host_devices_count = 1};
+    const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    (void)snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0", fd);
+    /* The rig has its own mount namespace. */
+    ck_assert(mount("none", "/dev/shm", "tmpfs", 0, NULL) == 0 &&
+              mkdir("/dev/shm/hung", 0700) == 0 &&
+              mount("none", "/dev/shm/hung", "fuse", 0, options) == 0);
+    (void)host_devices_resolve(&container, &arena, &error);
+    const bool responds = pool_await_path("/dev/shm/hung", UINT64_MAX, &(atomic_bool){true});
+    ck_assert(close(fd) == 0 && umount2("/dev/shm", MNT_DETACH) == 0);
+    ck_assert(!responds && error.code == ERROR_UNAVAILABLE);
+    arena_fini(&arena);
+}
+END_TEST
+
 START_TEST(a_read_only_device_cannot_be_written)
 {
     static const struct runtime_device device = {"/dev/kmsg", .major = 1, .minor = 11, .mode = 0666,
@@ -324,6 +354,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, locked_memory_is_not_limited, 0, 2);
     tcase_add_test(c, a_read_only_device_cannot_be_written);
     tcase_add_test(c, devices_of_the_host_are_found_by_their_path);
+    tcase_add_loop_test(c, the_wait_for_a_hung_path_ends, 0, 2);
     tcase_add_test(c, ulimits_replace_the_defaults);
     suite_add_tcase(s, c);
     return s;

@@ -19,8 +19,8 @@ void pool_child_cancel(struct pool_child *child);
 /* Cancels the children that were started with `run`, and closes their handles. */
 void pool_children_close(const uv_loop_t *loop, int (*run)(void *context));
 /* For a thread that is about to use a path that a user supplied. Waits until its file system
- * responds, if only with an error. Returns false if `closing` is set first. A thread that is
- * blocked in the file system itself would keep the process from exiting. */
-bool pool_await_path(const char *path, const atomic_bool *closing);
+ * responds, if only with an error. Returns false after `ms_max`, or once `cancelled` is set, which
+ * may be NULL. A thread that is blocked in the file system itself cannot be interrupted. */
+bool pool_await_path(const char *path, uint64_t ms_max, const atomic_bool *cancelled);
 
 #endif
