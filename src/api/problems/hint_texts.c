@@ -142,12 +142,15 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_CLAIM_DELETING] =
         "Save any data that you need, stop the pods that still use the PVC, and create it again. "
         "`shoal volume list -n {namespace}` shows those pods.",
-    [HINT_CLAIM_NODE_DOWN] =
-        "Bring the volume's node back. If it is gone for good, restore the volume from a backup. "
-        "`shoal volume list -n {namespace}` shows the node.",
+    [HINT_CLAIM_NODE_DOWN] = "Bring the volume's node or disk back. If it is gone for good, "
+                             "restore the volume from a backup. "
+                             "`shoal volume list -n {namespace}` shows the node.",
     [HINT_CLAIM_HAS_REPLICA] =
         "Bring the volume's node back. Otherwise power it off, and accept the loss of the newest "
         "writes with `shoal volume failover {other} -n {namespace} --node-is-off`.",
+    [HINT_CLAIM_DISK_FAILED] =
+        "Repair the disk, or accept the loss of the newest writes with `shoal volume failover "
+        "{other} -n {namespace}`.",
     [HINT_ROLLOUT_FAILED] =
         "Fix the new pods, or return to the previous version with `shoal rollout undo {object}`.",
     [HINT_JOB_FAILED] = "Read why the Job failed with `shoal logs {object}`. Then remove it with "
@@ -202,8 +205,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "the CSI driver's attacher. `shoal get volumeattachments` shows where "
         "volumes are attached.",
     [HINT_SINGLE_NODE] = "Add a node, or configure off-site backups.",
-    [HINT_FAILOVER_WITHHELD] = "Bring the volume's node back, or accept the loss with `shoal "
-                               "volume failover {name} -n {namespace}`.",
+    [HINT_FAILOVER_WITHHELD] =
+        "Bring the volume's node or disk back, or accept the loss with `shoal "
+        "volume failover {name} -n {namespace}`.",
     [HINT_FAILED_OVER] =
         "If the old node returns, it keeps lost writes in an orphaned volume. Find it with `shoal "
         "volume list -n {namespace}`. This note ends after an hour.",

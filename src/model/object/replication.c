@@ -250,8 +250,9 @@ void model_replica_explain_withheld(const char *claim_key, const char *reason, s
 {
     struct model_key key;
     if (model_key_parse(claim_key, &key))
-        buf_printf(text,
-                   "automatic failover is withheld, because %s. Bring the volume's node back, or "
-                   "accept the loss with `shoal volume failover %s -n %s`",
-                   reason, key.name, key.namespace_name);
+        buf_printf(
+            text,
+            "automatic failover is withheld, because %s. Bring the volume's node or disk back, or "
+            "accept the loss with `shoal volume failover %s -n %s`",
+            reason, key.name, key.namespace_name);
 }

@@ -432,7 +432,8 @@ static void explain_absence(const struct control_view *view, const struct volume
     if (search.withheld.node != 0)
         model_replica_explain_withheld(place->pvc->key, search.withheld.withheld, why);
     else if (search.newest.node == 0)
-        buf_append_text(why, "the pod starts there when the node returns");
+        buf_printf(why, "the pod starts there when the %s",
+                   member_of(view, place->node) == NULL ? "node returns" : "disk works again");
     else
         buf_printf(
             why, "%s has a replica from %s, which %s", search.newest.node_name,
