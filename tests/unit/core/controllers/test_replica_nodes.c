@@ -8,6 +8,7 @@
 #include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
 #include "volumes/binding_changes.h"
+#include "volumes/move_check.h"
 #include "world.h"
 
 static struct world world;
@@ -741,6 +742,31 @@ START_TEST(a_cancellation_that_loses_its_write_spares_a_newer_move)
 }
 END_TEST
 
+START_TEST(the_target_of_a_move_needs_a_free_device)
+{
+    static struct wire_device_count device = {.name = {(const uint8_t *)"example.com/gpu", 15},
+                                              .count = 2};
+    const struct wire_resources capacity = {.cpu_milli = 4000,
+                                            .memory_bytes = (uint64_t)8 << 30,
+                                            .pods = 50,
+                                            .devices = &device,
+                                            .devices_count = 1};
+    char reason[PLACE_REASON_BYTES];
+    struct version version;
+    world_restart(&world, 1, false, &capacity);
+    world_apply(&world, 0,
+                &(struct world_spec){
+                    .replicas = _i == 0 ? 1 : 2, .image = 1, .devices = "example.com/gpu"});
+    world_run(&world, 20000);
+    const struct control_workload *workload = workloads_first(ctx.control);
+    ck_assert(version_current(&view, workload, &version));
+    const struct mounter mounter = {.workload = workload, .spec = version.spec};
+    ck_assert_int_eq(mounter_fit(ctx.control, &view, &mounter, &members[1], reason),
+                     _i == 0 ? FIT_NOW : FIT_LATER);
+    version_fini(&version);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/replica_nodes");
@@ -783,6 +809,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,
                         2);
     tcase_add_loop_test(tcase, a_cancellation_that_loses_its_write_spares_a_newer_move, 0, 2);
+    tcase_add_loop_test(tcase, the_target_of_a_move_needs_a_free_device, 0, 2);
     tcase_add_loop_test(tcase, a_lease_that_was_seen_to_expire_long_ago_is_read_again, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -1,5 +1,6 @@
 /* Tests disk usage measurement, including trees that a container builds to hide its usage. */
 #include <check.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -147,6 +148,20 @@ START_TEST(a_checksum_reads_a_linked_file_once)
 }
 END_TEST
 
+/* The image store tells damage from other failures by errno. */
+START_TEST(a_checksum_reports_why_a_directory_is_unreadable)
+{
+    struct dirtree_sums sums;
+    const uid_t user = geteuid();
+    const int fd = make_directory(place_fd, "tree");
+    ck_assert(mkdirat(fd, "a", 0700) == 0 && fchmod(fd, 0444) == 0 && fchmod(place_fd, 0755) == 0);
+    ck_assert(user != 0 || seteuid(65534) == 0);
+    const int errnum = dirtree_checksum(place_fd, "tree", true, NULL, &sums) < 0 ? errno : 0;
+    ck_assert(seteuid(user) == 0 && fchmod(fd, 0700) == 0 && close(fd) == 0);
+    ck_assert_int_eq(errnum, EACCES);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/dirtree/measure");
@@ -157,6 +172,7 @@ int main(void)
     tcase_add_test(cases, at_the_bottom_of_a_deep_tree);
     tcase_add_test(cases, respects_the_time_limit);
     tcase_add_test(cases, a_checksum_reads_a_linked_file_once);
+    tcase_add_test(cases, a_checksum_reports_why_a_directory_is_unreadable);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

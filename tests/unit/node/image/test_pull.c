@@ -268,6 +268,38 @@ START_TEST(a_damaged_layer_is_replaced)
 }
 END_TEST
 
+static struct stat unreadable;
+static int read_errnum;
+
+ssize_t __real_fd_read_full(int fd, void *data, size_t size_bytes);
+ssize_t __wrap_fd_read_full(int fd, void *data, size_t size_bytes);
+ssize_t __wrap_fd_read_full(int fd, void *data, size_t size_bytes)
+{
+    struct stat status;
+    if (read_errnum == 0 || fstat(fd, &status) < 0 || status.st_ino != unreadable.st_ino)
+        return __real_fd_read_full(fd, data, size_bytes);
+    errno = read_errnum;
+    read_errnum = 0;
+    return -1;
+}
+
+START_TEST(only_an_error_of_the_disk_condemns_a_blob)
+{
+    struct image_store *store = fixture_store();
+    struct image_progress progress = {.total_bytes = 0};
+    publish((enum pack)0);
+    ck_assert_int_eq(pull(store, NAME), 0);
+    rot(fixture_path("store/layers/%s/fs/etc/os", registry.made.diff_id + 7));
+    ck_assert(!passes_check(store, true));
+    ck_assert_int_eq(
+        stat(fixture_path("store/blobs/sha256/%s", registry.made.layer_blob + 7), &unreadable), 0);
+    read_errnum = _i == 0 ? ENOMEM : EIO;
+    ck_assert_int_eq(image_store_repair(store, registry.manifest, &progress, &fixture_error), -_i);
+    ck_assert_int_eq(read_errnum, 0);
+    image_store_close(store);
+}
+END_TEST
+
 START_TEST(an_image_is_pulled_with_every_compression)
 {
     struct image_store *store = fixture_store();
@@ -888,6 +920,7 @@ int main(void)
     tcase_add_test(cases, a_corrupt_source_is_replaced_by_another);
     tcase_add_test(cases, a_blob_can_be_served_to_peers);
     tcase_add_loop_test(cases, a_damaged_layer_is_replaced, 0, LAYER_DAMAGES_COUNT);
+    tcase_add_loop_test(cases, only_an_error_of_the_disk_condemns_a_blob, 0, 2);
     tcase_add_test(cases, a_pull_can_be_canceled);
     tcase_add_test(cases, a_copy_of_a_loaded_image_has_all_its_blobs);
     tcase_add_test(cases, the_source_decides_which_stored_blobs_an_image_gets);

@@ -376,6 +376,23 @@ START_TEST(a_pod_is_cut_off_without_the_shim)
 }
 END_TEST
 
+START_TEST(an_adopted_pod_is_not_cut_off_in_its_grace_period)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "trap 'echo term' TERM; echo up; while :; do sleep 0.05; done");
+    rig_start(&rig, &spec);
+    rig_wait_log(&rig, 1, "up");
+    rig_stop(&rig, 1, 60000); /* Less than the host's uptime. */
+    rig_wait_log(&rig, 1, "term");
+    rig_close(&rig);
+    rig_open(&rig);
+    for (int i = 0; i < 2; i++)
+        ck_assert(!runtime_cut_off_pod(rig.runtime, rig_id(1)));
+    rig_stop(&rig, 1, 0);
+    rig_wait_gone(&rig, 1);
+}
+END_TEST
+
 static int no_attach(void *user, int netns_fd, const struct runtime_pod *pod,
                      const struct address *wanted, struct address *ret_address, struct error *error)
 {
@@ -570,6 +587,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, host_paths_are_checked, 0, COUNT(host_paths));
     tcase_add_loop_test(c, a_hung_mount_blocks_only_its_pod, 0, 3);
     tcase_add_test(c, a_pod_is_cut_off_without_the_shim);
+    tcase_add_test(c, an_adopted_pod_is_not_cut_off_in_its_grace_period);
     tcase_add_test(c, a_pod_without_address_waits);
     tcase_add_loop_test(c, an_invalid_spec_is_rejected, 0, COUNT(rejections));
     tcase_add_test(c, duplicate_ids_are_rejected);
