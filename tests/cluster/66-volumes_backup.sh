@@ -121,6 +121,62 @@ case_neither_a_backup_nor_an_empty_volume_replaces_newer_data() {
     discard_cluster
 }
 
+_apply_diary_set_on_m1() {
+    machine_exec m1 shoal patch node m2 -p '{"spec": {"unschedulable": true}}'
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: diary}
+spec:
+  selector: {matchLabels: {app: diary}}
+  template:
+    metadata: {labels: {app: diary}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers:
+      - name: main
+        image: shoal.example/busybox:1
+        command: [/bin/sh, -c, 'echo start >>/data/diary; wc -l </data/diary; sleep 1000']
+        volumeMounts: [{name: data, mountPath: /data}]
+  volumeClaimTemplates:
+  - metadata: {name: data, annotations: {shoal.dev/replicas: "1"}}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
+YAML
+    expect_soon 30 "the binding" machine_exec m1 shoal wait pvc/data-diary-0 --for 'jsonpath={.status.phase}=Bound' --timeout 1s
+    machine_exec m1 shoal uncordon m2
+}
+
+_m2_has_a_replica() { machine_exec m1 shoal get pvc -o json | grep -q instantMs && grep -rqs --include diary start "$(data_of m2)/volumes"; }
+
+case_a_new_stateful_set_waits_for_the_replica_of_a_lost_one() {
+    local name volume
+    discard_cluster
+    machines_make 2
+    cluster_start 2
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    _apply_diary_set_on_m1
+    expect_soon 90 "the replica" _m2_has_a_replica
+    volume=$(machine_exec m1 shoal get pvc data-diary-0 -o 'jsonpath={.spec.volumeName}')-old-1
+    for name in m2 m1; do
+        machine_power_off "$name"
+        _machine_wait_gone "$name"
+        find "$(data_of "$name")" -mindepth 1 -maxdepth 1 ! -path "$(data_of m2)/volumes" -exec rm -rf {} +
+        machine_power_on "$name"
+    done
+    cluster_start 2
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    expect_soon 20 "the warning" status_says m1 default/data-diary-0
+    _apply_diary_set_on_m1
+    expect_soon 60 "the pod waits" _pod_mentions "shoal volume adopt $volume data-diary-0 -n default --replace"
+    machine_power_off m2
+    expect_soon 60 "it also waits for a node that is down" _pod_mentions "shoal node remove m2"
+    machine_power_on m2
+    cluster_agent_start m2
+    expect_soon 60 "the adoption" machine_exec m1 shoal volume adopt "$volume" data-diary-0 --replace
+    expect_soon 60 "the pod has the data" diary_says 2
+    discard_cluster
+}
+
 _pods_response() { # TOKEN
     machine_exec m1 curl -sk -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $1" https://127.0.0.1:6443/api/v1/pods
 }

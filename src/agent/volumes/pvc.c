@@ -9,7 +9,6 @@
 #include "base/memory.h"
 #include "cluster/labels.h"
 #include "host_info.h"
-#include "jobs.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -17,16 +16,9 @@
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
 #include "model/validation/canonical.h"
-#include "pvc_storage.h"
 #include "state/persistence.h"
-#include "transfer/predecessor.h"
-#include "volume/disk.h"
 #include "volume/manifest.h"
-#include "volume/receipt.h"
 #include "volume/volume.h"
-#include "volume_facts.h"
-#include "volume_reservation.h"
-#include "volume_review.h"
 #include "volumes_internal.h"
 
 /* ---- Cluster state */
@@ -195,8 +187,6 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
     return text;
 }
 
-/* ---- Creating a volume */
-
 json_t *pvc_first_manifest(const struct core_object *claim)
 {
     char uid[MODEL_UID_TEXT_BYTES];
@@ -204,141 +194,4 @@ json_t *pvc_first_manifest(const struct core_object *claim)
     return json_pack("{s:s, s:s, s:O*}", "claim", claim->key, "uid",
                      model_uid_format(claim->uid, uid), "restoreOf",
                      json_object_get(field_at(json, "metadata.labels"), MODEL_LABEL_RESTORE_OF));
-}
-
-struct creation {
-    struct agent *agent;
-    char name[MODEL_NAME_CHARS_MAX + 1];
-    char claim_key[MODEL_KEY_TEXT_BYTES_MAX];
-    char *metadata;
-    size_t metadata_bytes;
-    uint64_t dedicated_bytes;
-    struct error error;
-};
-
-static bool check_predecessor(void *context, const char *name, struct bytes about)
-{
-    struct creation *creation = context;
-    struct volume_inquiry inquiry;
-    buf_auto_t path = BUF_INIT;
-    volume_manifest_decode(about, &inquiry.manifest);
-    if (strcmp(inquiry.manifest.pvc, creation->claim_key) != 0 ||
-        !volume_find(creation->agent->options->data_dir, name, &path))
-        return true;
-    if (!volume_facts_assess(creation->agent, name, &inquiry))
-        (void)error_set(&creation->error, ERROR_UNAVAILABLE,
-                        "volume %s may have earlier data of this PVC", name);
-    else if (volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts))
-        predecessor_report(creation->claim_key, creation->agent->name, name, "", &creation->error);
-    return creation->error.code == ERROR_NONE;
-}
-
-static void create(void *context)
-{
-    struct creation *creation = context;
-    (void)volume_each(creation->agent->options->data_dir, check_predecessor, creation,
-                      &creation->error);
-    predecessor_ask_peers(creation->agent, creation->claim_key, &creation->error);
-    if (creation->error.code != ERROR_NONE || atomic_load(jobs_closing(creation->agent->jobs)))
-        return;
-    (void)volume_create(
-        creation->agent->options->data_dir, creation->name,
-        (struct bytes){(const uint8_t *)creation->metadata, creation->metadata_bytes},
-        creation->dedicated_bytes, &creation->error);
-    volume_spare_keep(creation->agent->options->data_dir);
-}
-
-static void on_created(void *context)
-{
-    struct creation *creation = context;
-    struct agent *agent = creation->agent;
-    if (creation->error.code != ERROR_NONE)
-        agent_warn("%s", creation->error.message);
-    memcpy(agent->volumes->failed_name, creation->name, sizeof(creation->name));
-    (void)snprintf(agent->volumes->failed_message, sizeof(agent->volumes->failed_message), "%s",
-                   creation->error.message);
-    agent->volumes->creating = false;
-    bool created = creation->error.code == ERROR_NONE;
-    mem_free(creation->metadata);
-    mem_free(creation);
-    if (created && !agent->closing) {
-        agent_due(agent, WORK_WAITING_PODS);
-        volume_review_soon(agent); /* Reconciling fills in the new volume's manifest. */
-    }
-}
-
-/* Starts creating the volume unless another creation is running. */
-static int start_creation(struct agent *agent, const char *claim_key,
-                          const struct model_binding *binding, struct error *error)
-{
-    char uid[MODEL_UID_TEXT_BYTES];
-    if (!agent->volumes->creating) {
-        struct creation *creation = MEM_NEW(struct creation);
-        json_auto_t *metadata = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
-                                          model_uid_format(binding->claim_uid, uid));
-        *creation = (struct creation){
-            .agent = agent, .dedicated_bytes = pvc_sizing(agent, claim_key).dedicated_bytes};
-        (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
-        (void)snprintf(creation->claim_key, sizeof(creation->claim_key), "%s", claim_key);
-        creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);
-        agent->volumes->creating = jobs_start(agent->jobs, create, on_created, creation);
-        if (!agent->volumes->creating) {
-            mem_free(creation->metadata);
-            mem_free(creation);
-        }
-    }
-    bool failed = agent->volumes->failed_message[0] != '\0' &&
-                  strcmp(agent->volumes->failed_name, binding->volume) == 0;
-    return error_set(error, ERROR_UNAVAILABLE, "%s",
-                     failed ? agent->volumes->failed_message : "the volume is being created");
-}
-
-/* ---- A pod's PVCs */
-
-static int read_claim(struct agent *agent, struct podspec *podspec, const char *name,
-                      struct error *error)
-{
-    const struct model_pod *spec = &podspec->spec;
-    struct model_key key;
-    char claim_key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct bound_pvc bound;
-    const struct model_binding *binding = &bound.binding;
-    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
-        !core_object(agent->core, model_key_format(&key, claim_key), &bound.claim))
-        return error_set(error, ERROR_NOT_FOUND, "persistentvolumeclaim \"%s\" not found", name);
-    const bool is_bound = pvc_find(agent, claim_key, &bound);
-    podspec->has_claim_elsewhere =
-        is_bound && binding->node != agent->identity.id && !binding->anywhere;
-    if (!is_bound || podspec->has_claim_elsewhere)
-        return error_set(error, ERROR_CONFLICT, "the data of PVC \"%s\" is not on this node", name);
-    if (binding->is_external)
-        return json_object_set_new(podspec->external_claims, name, json_string(binding->volume));
-    if (binding->moving_to != 0)
-        return error_set(error, ERROR_CONFLICT, "the data of PVC \"%s\" is being moved to %s", name,
-                         binding->moving_to_name);
-    if (volume_is_reserved(agent, claim_key))
-        return error_set(error, ERROR_UNAVAILABLE, "the data of PVC \"%s\" is being replaced",
-                         name);
-    if (volume_receipt_revoke(agent->options->data_dir, binding->volume, error) < 0)
-        return -1;
-    json_t *text = pvc_data(agent, claim_key, binding, error);
-    if (text == NULL && error->code == ERROR_NONE && pvc_is_inherited(agent, &bound))
-        return error_set(error, ERROR_UNAVAILABLE, VOLUME_MISSING, binding->volume);
-    if (text == NULL && error->code == ERROR_NONE)
-        (void)start_creation(agent, claim_key, binding, error);
-    return text != NULL ? json_object_set_new(podspec->claims, name, text) : -1;
-}
-
-int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
-{
-    const struct model_pod *spec = &podspec->spec;
-    podspec->claims = json_object();
-    podspec->external_claims = json_object();
-    for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM &&
-            read_claim(agent, podspec, spec->volumes[i].claim, error) < 0)
-            return error_prefix(error, "volume %s", spec->volumes[i].name);
-    if (json_object_size(podspec->claims) > 0)
-        volume_spare_release(agent->options->data_dir);
-    return 0;
 }

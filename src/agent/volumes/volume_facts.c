@@ -18,6 +18,7 @@
 #include "shoal/quarantine.h"
 #include "state/submit.h"
 #include "transfer/volume_send.h"
+#include "volume/replica.h"
 #include "volume/snapshots.h"
 #include "volume/volume.h"
 #include "volumes_internal.h"
@@ -227,4 +228,24 @@ bool volume_facts_assess(struct agent *agent, const char *name, struct volume_in
     if (!atomic_load(jobs_closing(agent->jobs)))
         jobs_call(agent->jobs, collect_on_loop, ret_inquiry);
     return ret_inquiry->is_complete;
+}
+
+static void read_claim_on_loop(void *owner, void *inquiry)
+{
+    const struct agent *agent = owner;
+    if (!agent->closing)
+        read_claim(agent, inquiry);
+}
+
+bool volume_facts_replica_is_lost(struct agent *agent, const struct replica *replica,
+                                  struct volume_inquiry *ret_inquiry)
+{
+    struct volume_manifest *manifest = &ret_inquiry->manifest;
+    *ret_inquiry = (struct volume_inquiry){
+        .name = replica->volume, .manifest.history.created_wall_ms = replica->created_wall_ms};
+    memcpy(manifest->pvc, replica->pvc, sizeof(manifest->pvc));
+    memcpy(manifest->uid, replica->uid, sizeof(manifest->uid));
+    jobs_call(agent->jobs, read_claim_on_loop, ret_inquiry);
+    volume_note_loss(manifest, &ret_inquiry->facts);
+    return manifest->loss != VOLUME_NOT_LOST;
 }

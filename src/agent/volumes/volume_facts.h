@@ -5,6 +5,7 @@
 #include "volume/state.h"
 
 struct agent;
+struct replica;
 
 struct volume_inquiry {
     const char *name;
@@ -18,6 +19,10 @@ struct volume_inquiry {
 /* Determines the state of the volume `name`; the string must outlive the inquiry. Returns false if
  * a related object is quarantined or the agent is stopping. Call it from a job's thread. */
 bool volume_facts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry);
+/* Returns true if the replica's PVC may be gone although nobody has deleted it. Collects only the
+ * facts about the PVC and its binding. Call it from a job's thread. */
+bool volume_facts_replica_is_lost(struct agent *agent, const struct replica *replica,
+                                  struct volume_inquiry *ret_inquiry);
 /* Returns whether `node` has been running at the same time as this node. Call it on the event
  * loop. */
 enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t node);

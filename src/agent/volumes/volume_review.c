@@ -58,7 +58,8 @@ struct recovery {
 struct review {
     struct agent *agent;
     bool first; /* True for the first reconciliation since the agent started. */
-    bool undecided, has_lost_pvc;
+    bool undecided;
+    json_t *lost; /* Its keys are those of the lost PVCs whose data is here. */
     json_t *results;
     json_t *expected; /* The volumes that should be on this node. */
     struct recovery recoveries[RECOVERIES_MAX];
@@ -163,20 +164,34 @@ static bool review_volume(void *context, const char *name, struct bytes about)
         const char *policy = inquiry.manifest.retain                ? "Retain"
                              : inquiry.manifest.policy_version != 0 ? "Delete"
                                                                     : "";
-        const bool has_lost_pvc = inquiry.manifest.pvc[0] != '\0' &&
-                                  volume_has_lost_pvc(&inquiry.manifest, &inquiry.facts);
         (void)act(review, &inquiry);
-        review->has_lost_pvc |= has_lost_pvc;
         review->undecided = review->undecided || inquiry.verdict.state == VOLUME_UNDECIDED;
         review->orphans_count += inquiry.verdict.state == VOLUME_ORPHANED;
         (void)json_object_set_new(review->results, name,
                                   json_pack("{s:s, s:s, s:s, s:b}", "state",
                                             volume_state_name(inquiry.verdict.state), "reason",
                                             inquiry.verdict.reason, "reclaimPolicy", policy,
-                                            "lostClaim", (int)has_lost_pvc));
+                                            "lostClaim", inquiry.manifest.loss != VOLUME_NOT_LOST));
     }
+    if (inquiry.manifest.loss != VOLUME_NOT_LOST)
+        (void)json_object_set_new(review->lost, inquiry.manifest.pvc, json_true());
     uv_mutex_unlock(&review->agent->volumes->review->lock);
     return !atomic_load(jobs_closing(review->agent->jobs));
+}
+
+static bool review_replica(void *context, const struct replica *replica)
+{
+    struct review *review = context;
+    const atomic_bool *closing = jobs_closing(review->agent->jobs);
+    struct volume_inquiry inquiry;
+    if (volume_facts_replica_is_lost(review->agent, replica, &inquiry)) {
+        (void)json_object_set_new(review->lost, replica->pvc, json_true());
+        /* The core takes it for a replica of the new PVC with its UID, and would keep it. */
+        if (inquiry.facts.binding.node != 0)
+            (void)replica_orphan(review->agent->options->data_dir, replica->volume, closing,
+                                 &review->error);
+    }
+    return !atomic_load(closing);
 }
 
 /* ---- Expected volumes */
@@ -261,6 +276,7 @@ static void run_review(void *context)
         (void)volume_rescue_trash(data_dir, &review->error);
     }
     replica_tidy(data_dir);
+    replica_each(data_dir, review_replica, review);
     (void)volume_each(data_dir, review_volume, review, &review->error);
     if (!atomic_load(jobs_closing(review->agent->jobs)))
         jobs_call(review->agent->jobs, list_expected, review);
@@ -313,11 +329,7 @@ static void report(struct agent *agent, const struct review *review)
             "pods to start empty",
             short_name(review->missing), more);
     agent_problem(agent, "OrphanedVolumes", PROBLEM_WARNING, orphans);
-    agent_problem(agent, PREDECESSOR_PROBLEM, PROBLEM_WARNING,
-                  review->has_lost_pvc
-                      ? "the PVC of a volume is not known in this cluster; a new PVC of that name "
-                        "waits until you adopt or delete the volume"
-                      : NULL);
+    predecessor_publish(agent, review->lost);
     agent_problem(agent, "VolumeMissing", PROBLEM_ERROR, missing);
     if (review->recoveries_count == 0)
         agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, NULL);
@@ -347,6 +359,14 @@ static void conclude(struct agent *agent, const struct review *review)
     }
 }
 
+static void review_free(struct review *review)
+{
+    json_decref(review->lost);
+    json_decref(review->results);
+    json_decref(review->expected);
+    mem_free(review);
+}
+
 static void on_reviewed(void *context)
 {
     struct review *review = context;
@@ -354,9 +374,7 @@ static void on_reviewed(void *context)
     review->agent->volumes->cleaned = true;
     if (!review->agent->closing)
         conclude(review->agent, review);
-    json_decref(review->results);
-    json_decref(review->expected);
-    mem_free(review);
+    review_free(review);
 }
 
 /* ---- The trash has its own job, because removing a volume may take minutes */
@@ -407,15 +425,14 @@ static void on_timer(uv_timer_t *timer)
     struct review *review = MEM_NEW(struct review);
     *review = (struct review){.agent = agent,
                               .first = !agent->volumes->cleaned,
+                              .lost = json_object(),
                               .results = json_object(),
                               .expected = json_array(),
                               .error = ERROR_INIT};
     agent->volumes->reviewing = jobs_start(agent->jobs, run_review, on_reviewed, review);
     if (agent->volumes->reviewing)
         return;
-    json_decref(review->results);
-    json_decref(review->expected);
-    mem_free(review);
+    review_free(review);
     schedule(agent, RETRY_MS);
 }
 

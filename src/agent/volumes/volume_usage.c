@@ -52,7 +52,8 @@ static json_t *add(const struct volume_usage *volume_usage, json_t *list, const 
                                   json_integer(size.is_incomplete
                                                    ? MODEL_COPY_UNKNOWN
                                                    : (json_int_t)size.changed_wall_ms));
-    if (manifest.nodes[0] != 0 && !manifest.stale && !manifest.released)
+    if (manifest.nodes[0] != 0 && !manifest.released &&
+        (!manifest.stale || manifest.loss == VOLUME_LOST_LAST))
         (void)json_object_set_new(item, "lastBound", json_true());
     if (since_seconds == 0)
         (void)json_object_set_new(
@@ -106,8 +107,8 @@ static void work(void *context)
     struct volume_usage *volume_usage = context;
     const char *data_dir = volume_usage->agent->options->data_dir;
     struct error ignored = ERROR_INIT; /* Unreadable volumes are omitted. */
-    (void)volume_each(data_dir, add_volume, volume_usage, &ignored);
     replica_each(data_dir, add_replica, volume_usage->replicated);
+    (void)volume_each(data_dir, add_volume, volume_usage, &ignored);
     volume_usage->available_bytes = volume_available_bytes(data_dir);
     volume_usage->filesystem = describe_filesystem(data_dir);
     (void)volume_each_discarded(data_dir, add_discarded, volume_usage, &ignored);

@@ -8,6 +8,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "volume_internal.h"
 
 uint64_t volume_decode_id(const json_t *json)
@@ -41,6 +42,8 @@ void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manif
                     .revision = (uint32_t)volume_decode_id(json_object_get(json, "revision")),
                     .epoch = (uint32_t)volume_decode_id(json_object_get(json, "epoch"))},
         .stale = json_is_true(json_object_get(json, "stale")),
+        .loss = (enum volume_loss)min_u64(volume_decode_id(json_object_get(json, "loss")),
+                                          VOLUME_LOST_LAST),
         .released = json_is_true(json_object_get(json, "released"))};
     volume_decode_text(json_object_get(json, "claim"), manifest.pvc, sizeof(manifest.pvc));
     volume_decode_text(json_object_get(json, "uid"), manifest.uid, sizeof(manifest.uid));
@@ -57,7 +60,7 @@ static json_t *encode(const struct volume_manifest *manifest)
     json_t *nodes = json_array();
     for (size_t i = 0; i < VOLUME_NODES_MAX && manifest->nodes[i] != 0; i++)
         (void)json_array_append_new(nodes, volume_encode_id(manifest->nodes[i]));
-    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:s*}",
+    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:s*}",
                      "claim", manifest->pvc, "uid", manifest->uid, "size", manifest->size, "retain",
                      (int)manifest->retain, "policyVersion",
                      volume_encode_id(manifest->policy_version), "nodes", nodes, "inode",
@@ -66,8 +69,8 @@ static json_t *encode(const struct volume_manifest *manifest)
                      volume_encode_id(manifest->history.created_wall_ms), "revision",
                      volume_encode_id(manifest->history.revision), "epoch",
                      volume_encode_id(manifest->history.epoch), "stale", (int)manifest->stale,
-                     "released", (int)manifest->released, "restoreOf",
-                     manifest->restore_of[0] != '\0' ? manifest->restore_of : NULL);
+                     "released", (int)manifest->released, "loss", volume_encode_id(manifest->loss),
+                     "restoreOf", manifest->restore_of[0] != '\0' ? manifest->restore_of : NULL);
 }
 
 void volume_manifest_read(const char *data_dir, const char *name,

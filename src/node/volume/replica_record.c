@@ -98,7 +98,8 @@ int replica_record_write(int replica_fd, const struct replica_record *record, st
 
 struct replica replica_record_describe(const struct replica_record *record, const char *name)
 {
-    struct replica replica = {.epoch = record->last.epoch,
+    struct replica replica = {.created_wall_ms = record->last.created_wall_ms,
+                              .epoch = record->last.epoch,
                               .instant_wall_ms = record->last.instant_wall_ms,
                               .digest = record->last.digest,
                               .metadata_digest = record->last.metadata_digest,
@@ -112,7 +113,8 @@ struct replica replica_record_describe(const struct replica_record *record, cons
 struct bytes replica_record_about(const struct replica_record *record, bool is_stale,
                                   char text[static VOLUME_ABOUT_BYTES_MAX])
 {
-    return dump(json_pack("{s:s, s:s, s:b}", "claim", record->last.pvc, "uid", record->last.uid,
-                          "stale", (int)is_stale),
+    return dump(json_pack("{s:s, s:s, s:o, s:b}", "claim", record->last.pvc, "uid",
+                          record->last.uid, "created",
+                          volume_encode_id(record->last.created_wall_ms), "stale", (int)is_stale),
                 text, VOLUME_ABOUT_BYTES_MAX);
 }

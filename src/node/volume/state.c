@@ -113,11 +113,26 @@ static struct volume_verdict assess_deleted(const struct volume_manifest *manife
                                      : "its PVC was deleted, and its reclaim policy is not known");
 }
 
+void volume_note_loss(struct volume_manifest *manifest, const struct volume_facts *facts)
+{
+    /* A StatefulSet's new PVC has the UID of the lost one, but not its binding. */
+    const uint64_t created_wall_ms = manifest->history.created_wall_ms;
+    const bool is_gone =
+        !facts->pvc.exists ||
+        (created_wall_ms != 0 ? created_wall_ms != facts->binding.history.created_wall_ms
+                              : manifest->loss != VOLUME_NOT_LOST);
+    manifest->released = is_gone && (manifest->released || facts->pvc.deleted);
+    if (!is_gone || manifest->released || manifest->pvc[0] == '\0')
+        manifest->loss = VOLUME_NOT_LOST;
+    else if (manifest->loss == VOLUME_NOT_LOST)
+        manifest->loss = manifest->stale ? VOLUME_LOST_COPY : VOLUME_LOST_LAST;
+}
+
 struct volume_verdict volume_assess(struct volume_manifest *manifest,
                                     const struct volume_facts *facts)
 {
     note_policy(manifest, facts);
-    manifest->released = !facts->pvc.exists && (manifest->released || facts->pvc.deleted);
+    volume_note_loss(manifest, facts);
     if (!facts->pvc.exists)
         return manifest->pvc[0] != '\0' ? assess_deleted(manifest, facts)
                                         : orphaned("it has no manifest");
@@ -135,7 +150,8 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
     volume_manifest_add_node(manifest, facts->self);
     manifest->inode = facts->inode;
     manifest->moved_digest = facts->binding.moved_digest;
-    manifest->stale = false;
+    manifest->stale = manifest->released = false;
+    manifest->loss = VOLUME_NOT_LOST;
     struct volume_verdict verdict = in_state(VOLUME_BOUND);
     /* After an adoption, the binding can have caught up in revisions but not in epochs. */
     verdict.is_ahead =
@@ -153,11 +169,6 @@ bool volume_may_demote(const struct volume_manifest *manifest, const struct volu
     return facts->binding.names_volume && facts->binding.node != facts->self && manifest->stale &&
            volume_manifest_has_node(manifest, facts->self) &&
            !is_ahead_of_binding(manifest, facts) && !facts->in_use && !facts->has_snapshots;
-}
-
-bool volume_has_lost_pvc(const struct volume_manifest *manifest, const struct volume_facts *facts)
-{
-    return !facts->pvc.exists && !manifest->released && !manifest->stale;
 }
 
 const char *volume_state_name(enum volume_state state)

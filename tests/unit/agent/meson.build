@@ -15,7 +15,7 @@ test('agent/prefetch_plan', executable('test_agent_prefetch_plan', 'test_prefetc
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/ingress_proxy', executable('test_agent_ingress_proxy', 'test_ingress_proxy.c',
   include_directories: agent_test_inc, dependencies: [agent_test_deps, api_dep, ingress_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)
-foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults', 'image_load', 'labels', 'limits', 'peer_source', 'pod_status', 'state_repair', 'volume_findings', 'volume_send', 'walkers']
+foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults', 'image_load', 'labels', 'limits', 'peer_source', 'pod_status', 'predecessor', 'state_repair', 'volume_findings', 'volume_send', 'walkers']
   test('agent/' + name, executable('test_agent_' + name, 'test_' + name + '.c', c_args: gnu_source,
     link_args: {'dispatch': ['-Wl,--wrap=api_flush,--wrap=api_deadline'],
       'audit_log': ['-Wl,--wrap=api_start_audit,--wrap=agent_failure'],
@@ -25,10 +25,12 @@ foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults',
         '-Wl,--wrap=pool_progress,--wrap=pool_submit,--wrap=unlinkat'],
       'labels': ['-Wl,--wrap=state_put_meta,--wrap=core_member'],
       'peer_source': ['-Wl,--wrap=jobs_call,--wrap=ranking_add_members,--wrap=bridge_open,--wrap=image_store_list_users'],
+      'predecessor': ['-Wl,--wrap=agent_problem,--wrap=jobs_call,--wrap=core_each_member,--wrap=peer_get,--wrap=http_read_all',
+        '-Wl,--wrap=volume_each,--wrap=volume_find,--wrap=volume_facts_assess,--wrap=replica_each'],
       'volume_send': ['-Wl,--wrap=core_object,--wrap=runtime_uses_path,--wrap=volume_find'],
       'image_load': ['-Wl,--wrap=image_load_begin,--wrap=image_load_finish,--wrap=image_load_abort']}.get(name, []),
     include_directories: [agent_test_inc, include_directories('../../../src/node/build')],
-    dependencies: [agent_test_deps, api_dep, build_dep, device_dep, dirtree_dep, disk_dep, dockerfile_dep, transport_dep, network_dep, repository_dep, seal_dep, tar_dep, volume_dep]),
+    dependencies: [agent_test_deps, api_dep, build_dep, device_dep, dirtree_dep, disk_dep, dockerfile_dep, http_dep, transport_dep, network_dep, repository_dep, seal_dep, tar_dep, volume_dep]),
     suite: 'unit', timeout: 120)
 endforeach
 test('agent/image_scope', executable('test_agent_image_scope', 'test_image_scope.c', c_args: gnu_source,

@@ -2,17 +2,16 @@
 #ifndef SHOAL_AGENT_VOLUMES_TRANSFER_PREDECESSOR_H
 #define SHOAL_AGENT_VOLUMES_TRANSFER_PREDECESSOR_H
 
-#include "base/error.h"
+#include <jansson.h>
 
-/* The problem of a node with such data. No other peer is asked. */
-#define PREDECESSOR_PROBLEM "VolumesWithoutPVC"
+#include "base/error.h"
 
 struct agent;
 
-/* Sets `error` to the advice to adopt `volume`, with `options` at the end of the command. */
-void predecessor_report(const char *claim_key, const char *node, const char *volume,
-                        const char *options, struct error *error);
-/* Sets `error` if a live peer may have the data of a lost PVC with this key. Call it in a job. */
-void predecessor_ask_peers(struct agent *agent, const char *claim_key, struct error *error);
+/* Publishes the lost PVCs whose data this node has, which are the keys of `claims`. Peers query
+ * this node only about those. Call it on the event loop. */
+void predecessor_publish(struct agent *agent, json_t *claims);
+/* Fails if any node may have the data of a lost PVC with this key. Call it in a job. */
+int predecessor_check(struct agent *agent, const char *claim_key, struct error *error);
 
 #endif

@@ -216,11 +216,31 @@ START_TEST(a_pvc_is_lost_only_if_nobody_deleted_it)
 {
     struct volume_facts known = {.pvc = {.exists = _i == 1, .deleted = _i == 2},
                                  .pv.version = _i == 3};
-    struct volume_manifest about = {.stale = _i == 4};
+    struct volume_manifest about = {.pvc = "c", .stale = _i == 4};
     (void)volume_assess(&about, &known);
     known.pvc.deleted = false; /* The tombstone expires. */
     (void)volume_assess(&about, &known);
-    ck_assert(volume_has_lost_pvc(&about, &known) == (_i == 0 || _i == 3));
+    ck_assert_int_eq(about.loss, _i == 4              ? VOLUME_LOST_COPY
+                                 : _i == 0 || _i == 3 ? VOLUME_LOST_LAST
+                                                      : VOLUME_NOT_LOST);
+}
+END_TEST
+
+START_TEST(a_new_pvc_with_the_same_uid_is_not_the_lost_one)
+{
+    struct volume_manifest about = {
+        .pvc = "c", .nodes = {9}, .history.created_wall_ms = 5, .released = _i == 1};
+    struct volume_facts known = {
+        .self = 1,
+        .pvc.exists = true,
+        .binding = {.node = 2, .names_volume = true, .history.created_wall_ms = _i == 2 ? 5 : 6}};
+    for (int i = 0; i < 3; i++) {
+        (void)volume_assess(&about, &known);
+        ck_assert_int_eq(about.loss, _i == 0 ? VOLUME_LOST_LAST : VOLUME_NOT_LOST);
+    }
+    known.binding.node = 1;
+    (void)volume_assess(&about, &known);
+    ck_assert(about.loss == VOLUME_NOT_LOST && !about.released);
 }
 END_TEST
 
@@ -238,6 +258,7 @@ int main(void)
     tcase_add_test(tcase, data_is_deleted_or_taken_over_only_with_evidence);
     tcase_add_loop_test(tcase, only_a_former_volume_with_nothing_else_is_demoted, 0, 8);
     tcase_add_loop_test(tcase, a_pvc_is_lost_only_if_nobody_deleted_it, 0, 5);
+    tcase_add_loop_test(tcase, a_new_pvc_with_the_same_uid_is_not_the_lost_one, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

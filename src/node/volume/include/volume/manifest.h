@@ -19,6 +19,13 @@ struct volume_history {
     uint32_t revision, epoch;
 };
 
+/* Whether the PVC is gone although nobody has deleted it, and what this copy was at that time. */
+enum volume_loss {
+    VOLUME_NOT_LOST,
+    VOLUME_LOST_COPY, /* A replica, or an outdated volume. */
+    VOLUME_LOST_LAST,
+};
+
 /* Fields that the file lacks are zero. */
 struct volume_manifest {
     char pvc[VOLUME_PVC_BYTES_MAX]; /* The PVC's key: persistentvolumeclaims/NAMESPACE/NAME. */
@@ -37,6 +44,7 @@ struct volume_manifest {
      * bind or delete it. */
     bool stale;
     bool released; /* Someone has deleted the PVC. This outlasts its tombstone. */
+    enum volume_loss loss;
     /* If the volume was created for the temporary PVC of a restore, the UID of the PVC that is
      * restored. Such a volume is deleted with its PVC, even if it was never bound. */
     char restore_of[40];

@@ -15,6 +15,7 @@ struct replica {
     char volume[VOLUME_NAME_BYTES_MAX];
     char pvc[VOLUME_PVC_BYTES_MAX];   /* The PVC's key. */
     char uid[40];                     /* The PVC's UID. */
+    wall_ms_t created_wall_ms;        /* Tells PVCs with the same UID apart. */
     uint32_t epoch;                   /* The binding's epoch when the data was captured. */
     wall_ms_t instant_wall_ms;        /* The data has every write from before this time. */
     uint64_t digest, metadata_digest; /* See dirtree/stream.h. */

@@ -68,10 +68,10 @@ struct volume_verdict {
 struct volume_verdict volume_assess(struct volume_manifest *manifest,
                                     const struct volume_facts *facts);
 /* Returns true if this was the PVC's volume until another node took over, and only its files are
- * worth keeping. Both this and the next function take a manifest that has been assessed. */
+ * worth keeping. The manifest must have been assessed. */
 bool volume_may_demote(const struct volume_manifest *manifest, const struct volume_facts *facts);
-/* Returns true if this is the last data of a PVC that is gone although nobody has deleted it. */
-bool volume_has_lost_pvc(const struct volume_manifest *manifest, const struct volume_facts *facts);
+/* The part of `volume_assess` that updates `released` and `loss`. It also applies to a replica. */
+void volume_note_loss(struct volume_manifest *manifest, const struct volume_facts *facts);
 /* Returns a name such as "Bound" or "Orphaned". */
 const char *volume_state_name(enum volume_state state);
 

@@ -1,0 +1,156 @@
+/* Tests when a new PVC may start empty. The linker replaces the core, this node's disk and the peer
+ * (--wrap, see meson.build). */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/bytes.h"
+#include "cluster/peer_request.h"
+#include "state/problems.h"
+#include "volume/replica.h"
+#include "volume/volume.h"
+#include "volumes/transfer/predecessor.h"
+#include "volumes/volume_facts.h"
+
+#define PVC          "persistentvolumeclaims/a/data"
+#define VOLUME(rest) "{\"volumes\":[{\"name\":\"far\",\"claim\":\"" PVC "\"" rest "}]}"
+#define REPLICA      "{\"replicated\":{\"v\":{\"claim\":\"" PVC "\",\"changedMs\":9}}}"
+/* scripts/generate/unity must see the names that belong to the agent: __wrap_peer_get,
+ * __wrap_volume_facts_assess, __wrap_jobs_call and __wrap_agent_problem. */
+#define WRAP(type, name, ...)                                                                      \
+    type __wrap_##name(__VA_ARGS__);                                                               \
+    type __wrap_##name(__VA_ARGS__)
+
+static const struct example {
+    const char *advice;    /* NULL if the PVC starts empty. */
+    const char *published; /* By the peer. */
+    const char *listing;   /* NULL if the peer does not respond. */
+    enum volume_loss own;
+    bool is_down, is_removed, has_many, is_unassessed, has_replica;
+} examples[] =
+    {
+        {.advice = NULL},
+        {"adopt near data -n a`", .own = VOLUME_LOST_COPY},
+        {"node m1 may have", .is_unassessed = true},
+        {"node m1 has a replica", .has_replica = true},
+        {"node m2 has a replica", PVC, .listing = REPLICA},
+        {"adopt near", PVC, REPLICA, .own = VOLUME_LOST_LAST},
+        {"adopt far data -n a --replace", PVC, VOLUME(",\"lastBound\":true"),
+         .own = VOLUME_LOST_COPY},
+        {NULL, PVC, .listing = VOLUME(",\"lostClaim\":false")},
+        {"invalid response", PVC, .listing = "{"},
+        {"no response", .published = PVC},
+        {NULL, .published = PVC "2"},
+        {"no response", PVC "2", .has_many = true},
+        {"shoal node remove m2", PVC, .is_down = true},
+        {NULL, PVC "2", .is_down = true},
+        {NULL, PVC, .is_down = true, .is_removed = true},
+},
+  *example;
+
+static const struct agent_options options = {.data_dir = "/dev/null"};
+static struct agent self = {.options = &options, .name = "m1"};
+static struct core_problem published;
+
+WRAP(void, agent_problem, struct agent *agent, const char *reason, enum problem_level level,
+     const char *message)
+{
+    (void)agent;
+    published = core_problem_of(reason, level, message);
+}
+
+WRAP(void, jobs_call, struct jobs *jobs, void (*function)(void *, void *), void *argument)
+{
+    (void)jobs;
+    function(&self, argument);
+}
+
+WRAP(void, core_each_member, const struct core *core, core_member_visit visit, void *context)
+{
+    const struct wire_member record = {.name = bytes_of_string("m2")};
+    const struct wire_problem problem = {.reason = bytes_of_string(published.reason),
+                                         .message = bytes_of_string(published.message)};
+    (void)core;
+    (void)visit(context, &(struct core_member){.node = 2,
+                                               .record = &record,
+                                               .status = example->is_down ? CORE_MEMBER_DEAD
+                                                                          : CORE_MEMBER_ALIVE,
+                                               .listed = !example->is_removed,
+                                               .problems = &problem,
+                                               .problems_count = example->published != NULL});
+}
+
+WRAP(int, peer_get, struct jobs *jobs, uint64_t node, const struct peer_target *target,
+     uint32_t ms_max, const atomic_bool *cancelled, struct http_exchange **ret_exchange,
+     struct error *error)
+{
+    (void)jobs, (void)node, (void)target, (void)ms_max, (void)cancelled, (void)ret_exchange;
+    return example->listing != NULL ? 0 : error_set(error, ERROR_TIMEOUT, "no response");
+}
+
+WRAP(int, http_read_all, struct http_exchange *exchange, size_t bytes_max, struct buf *body,
+     struct error *error)
+{
+    (void)exchange, (void)bytes_max, (void)error;
+    buf_append_text(body, example->listing);
+    return 0;
+}
+
+WRAP(int, volume_each, const char *data_dir, volume_visit visit, void *context, struct error *error)
+{
+    (void)data_dir, (void)error;
+    (void)visit(context, "near", bytes_of_string("{\"claim\":\"" PVC "\"}"));
+    return 0;
+}
+
+WRAP(bool, volume_find, const char *data_dir, const char *name, struct buf *path)
+{
+    (void)data_dir, (void)name, (void)path;
+    return true;
+}
+
+WRAP(bool, volume_facts_assess, struct agent *agent, const char *name,
+     struct volume_inquiry *ret_inquiry)
+{
+    (void)agent, (void)name;
+    ret_inquiry->manifest.loss = example->own;
+    return !example->is_unassessed;
+}
+
+WRAP(void, replica_each, const char *data_dir, replica_visit visit, void *context)
+{
+    (void)data_dir;
+    if (example->has_replica)
+        (void)visit(context, &(struct replica){.pvc = PVC});
+}
+
+START_TEST(an_empty_volume_passes_over_no_copy)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *claims = json_object();
+    example = &examples[_i];
+    self.jobs = jobs_new(uv_default_loop(), &self);
+    (void)json_object_set_new(claims, example->published, json_true());
+    for (char key[] = PVC "a"; example->has_many && key[strlen(PVC)] < 'z'; key[strlen(PVC)]++)
+        (void)json_object_set_new(claims, key, json_true());
+    predecessor_publish(&self, claims);
+    ck_assert_int_eq(predecessor_check(&self, PVC, &error), example->advice != NULL ? -1 : 0);
+    ck_assert_msg(example->advice == NULL || strstr(error.message, example->advice) != NULL, "%s",
+                  error.message);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("agent/predecessor");
+    TCase *cases = tcase_create("predecessor");
+    tcase_add_loop_test(cases, an_empty_volume_passes_over_no_copy, 0,
+                        sizeof(examples) / sizeof(examples[0]));
+    suite_add_tcase(suite, cases);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    const int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
