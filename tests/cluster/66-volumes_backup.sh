@@ -168,6 +168,9 @@ case_a_new_stateful_set_waits_for_the_replica_of_a_lost_one() {
     expect_soon 20 "the warning" status_says m1 default/data-diary-0
     _apply_diary_set_on_m1
     expect_soon 60 "the pod waits" _pod_mentions "shoal volume adopt $volume data-diary-0 -n default --replace"
+    apply_diary 's/diary/other/g; s/terminationGrace/nodeName: m1\n      &/'
+    expect_soon 60 "another PVC does not wait" diary_says 1
+    machine_exec m1 shoal delete deployment/other pvc/other
     machine_power_off m2
     expect_soon 60 "it also waits for a node that is down" _pod_mentions "shoal node remove m2"
     machine_power_on m2

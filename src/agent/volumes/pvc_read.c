@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "jobs.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -16,6 +17,8 @@
 #include "volume_reservation.h"
 #include "volume_review.h"
 #include "volumes_internal.h"
+
+#define ROUND_PAUSE_MS 500
 
 /* ---- Creating a volume */
 
@@ -46,27 +49,39 @@ static void on_created(void *context)
 {
     struct creation *creation = context;
     struct agent *agent = creation->agent;
-    if (creation->error.code != ERROR_NONE)
+    if (creation->error.code != ERROR_NONE) {
         agent_warn("%s", creation->error.message);
-    memcpy(agent->volumes->failed_name, creation->name, sizeof(creation->name));
-    (void)snprintf(agent->volumes->failed_message, sizeof(agent->volumes->failed_message), "%s",
-                   creation->error.message);
-    agent->volumes->creating = false;
-    bool created = creation->error.code == ERROR_NONE;
-    mem_free(creation->metadata);
-    mem_free(creation);
-    if (created && !agent->closing) {
-        agent_due(agent, WORK_WAITING_PODS);
+        utf8_repair(creation->error.message);
+        (void)json_object_set_new(agent->volumes->failures, creation->name,
+                                  json_string(creation->error.message));
+        agent->volumes->next_round_boot_ms = agent_now().boot_ms + ROUND_PAUSE_MS;
+    } else {
         volume_review_soon(agent); /* Reconciling fills in the new volume's manifest. */
     }
+    agent->volumes->creating = false;
+    mem_free(creation->metadata);
+    mem_free(creation);
+    if (!agent->closing)
+        agent_due(agent, WORK_WAITING_PODS);
 }
 
-/* Starts creating the volume unless another creation is running. */
+/* Volumes are created one at a time. Each gets one attempt in a round, so that those that keep
+ * failing do not starve the others. */
+static bool take_creation_turn(struct volumes *volumes, const char *name)
+{
+    if (!volumes->creating && agent_now().boot_ms >= volumes->next_round_boot_ms) {
+        json_decref(volumes->earlier_failures);
+        volumes->earlier_failures = volumes->failures;
+        volumes->failures = json_object();
+    }
+    return !volumes->creating && json_object_get(volumes->failures, name) == NULL;
+}
+
 static int start_creation(struct agent *agent, const char *claim_key,
                           const struct model_binding *binding, struct error *error)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    if (!agent->volumes->creating) {
+    if (take_creation_turn(agent->volumes, binding->volume)) {
         struct creation *creation = MEM_NEW(struct creation);
         json_auto_t *metadata = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
                                           model_uid_format(binding->claim_uid, uid));
@@ -81,10 +96,11 @@ static int start_creation(struct agent *agent, const char *claim_key,
             mem_free(creation);
         }
     }
-    bool failed = agent->volumes->failed_message[0] != '\0' &&
-                  strcmp(agent->volumes->failed_name, binding->volume) == 0;
+    const json_t *failure = json_object_get(agent->volumes->failures, binding->volume);
+    if (failure == NULL)
+        failure = json_object_get(agent->volumes->earlier_failures, binding->volume);
     return error_set(error, ERROR_UNAVAILABLE, "%s",
-                     failed ? agent->volumes->failed_message : "the volume is being created");
+                     failure != NULL ? json_string_value(failure) : "the volume is being created");
 }
 
 /* ---- A pod's PVCs */

@@ -42,6 +42,8 @@ void volumes_free(struct agent *agent)
     captures_free(agent);
     filesystems_free(agent);
     volume_monitor_free(agent);
+    json_decref(agent->volumes->failures);
+    json_decref(agent->volumes->earlier_failures);
     mem_free(agent->volumes);
 }
 

@@ -2,6 +2,7 @@
 #define SHOAL_AGENT_VOLUMES_INTERNAL_H
 
 #include <bsd/sys/queue.h>
+#include <jansson.h>
 #include <uv.h>
 
 #include "api/host/metrics.h"
@@ -12,9 +13,9 @@ struct volumes {
     struct remote_servers *remote_servers; /* NULL until the first lookup. */
 
     bool creating;
-    /* The volume whose creation failed most recently. */
-    char failed_name[MODEL_NAME_CHARS_MAX + 1];
-    char failed_message[ERROR_MESSAGE_BYTES_MAX];
+    /* Why creations failed in this round and in the last, by volume. Either may be NULL. */
+    json_t *failures, *earlier_failures;
+    boot_ms_t next_round_boot_ms;
 
     struct volume_review *review; /* NULL until the pods are adopted. */
     uv_timer_t review_timer;
