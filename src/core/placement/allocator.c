@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
+#include "base/share.h"
 #include "model/admission/pod_security.h"
 #include "shortage.h"
 
@@ -16,6 +17,8 @@ struct place_entry {
     uint64_t devices[PLACE_DEVICES_MAX];
     struct model_host_port *host_ports; /* Owned, including each `host_ip`. */
     size_t host_ports_count;
+    uint64_t tenant;
+    bool yields_ports;
     bool is_batch;
 };
 
@@ -101,6 +104,23 @@ static const struct place_device *device_of(const struct place_allocator *alloca
     return NULL;
 }
 
+static uint64_t tenant_of_workload(const struct model_workload *workload)
+{
+    return workload->namespace_name != NULL
+               ? share_tenant(bytes_of_string(workload->namespace_name))
+               : 0;
+}
+
+bool place_allocator_yield_ports(struct place_allocator *allocator,
+                                 const uint8_t pod_uid[static 16], bool yields)
+{
+    struct place_entry *entry = find(allocator, pod_uid);
+    if (entry == NULL || entry->host_ports_count == 0 || entry->yields_ports == yields)
+        return false;
+    entry->yields_ports = yields;
+    return yields;
+}
+
 static bool ports_taken(const struct place_allocator *allocator,
                         const struct model_workload *workload, char *reason)
 {
@@ -108,6 +128,8 @@ static bool ports_taken(const struct place_allocator *allocator,
     struct place_allocator *mutable = NULL;
     memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
     RB_FOREACH (entry, place_entries, &mutable->entries) {
+        if (entry->yields_ports && entry->tenant != tenant_of_workload(workload))
+            continue;
         for (size_t i = 0; i < entry->host_ports_count; i++)
             for (size_t j = 0; j < workload->host_ports_count; j++)
                 if (model_host_port_conflicts(&entry->host_ports[i], &workload->host_ports[j])) {
@@ -160,6 +182,7 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
     entry->cpu_milli = requests->cpu_milli;
     entry->memory_bytes = requests->memory_bytes;
     entry->ephemeral_bytes = requests->ephemeral_bytes;
+    entry->tenant = tenant_of_workload(workload);
     entry->is_batch = place_is_batch(workload);
     allocator->pods++;
     allocator->cpu_milli += entry->cpu_milli;
@@ -291,7 +314,8 @@ bool place_allocator_is_clear(const struct place_allocator *allocator,
         if (own->devices[i] > 0 && allocator->devices[i].used > allocator->devices[i].capacity)
             return false;
     RB_FOREACH (entry, place_entries, &mutable->entries)
-        if (entry != own && shares_ports(own, entry))
+        if (entry != own && (!entry->yields_ports || entry->tenant == own->tenant) &&
+            shares_ports(own, entry))
             return false;
     return true;
 }

@@ -21,6 +21,9 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
     } else if (!rejected && status->state == WIRE_ASSIGNMENT_STATE_RUNNING) {
         pod->rejected_boot_ms = 0;
     }
+    /* The port may belong to a namespace whose pod is about to return (docs/adr/0273). */
+    ctx->control->capacity_freed |=
+        place_allocator_yield_ports(&ctx->control->allocator, pod->uid, pod->rejected_boot_ms != 0);
 }
 
 static uint64_t pause_ms(uint32_t rejections_count)

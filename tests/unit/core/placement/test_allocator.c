@@ -236,6 +236,18 @@ static const struct {
      false},
 };
 
+START_TEST(a_pod_that_cannot_start_yields_its_ports_to_other_namespaces)
+{
+    struct model_workload pod = {
+        .namespace_name = "shop", .host_ports = &port_80, .host_ports_count = 1};
+    struct model_workload other = pod;
+    other.namespace_name = "bank";
+    ck_assert(admit(1, &pod, false) && !admit(2, &other, false));
+    ck_assert(place_allocator_yield_ports(&allocator, (uint8_t[16]){1}, true));
+    ck_assert(!admit(3, &pod, false) && admit(2, &other, false));
+}
+END_TEST
+
 START_TEST(host_ports)
 {
     char host_ip[16]; /* The allocator must keep its own copy. */
@@ -413,6 +425,7 @@ int main(void)
     tcase_add_test(tcase, reserving_is_idempotent);
     tcase_add_test(tcase, a_resize_never_overcommits);
     tcase_add_test(tcase, running_pods_are_reserved_unconditionally);
+    tcase_add_test(tcase, a_pod_that_cannot_start_yields_its_ports_to_other_namespaces);
     tcase_add_loop_test(tcase, host_ports, 0, (int)(sizeof(ports) / sizeof(ports[0])));
     tcase_add_test(tcase, allocated_lists_used_resources);
     tcase_add_test(tcase, long_names_fit_the_reason);

@@ -74,6 +74,10 @@ enum place_resize place_allocator_resize(struct place_allocator *allocator,
 void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16]);
 bool place_allocator_holds(const struct place_allocator *allocator,
                            const uint8_t pod_uid[static 16]);
+/* While a pod yields, its host ports exclude only pods of its own namespace. Returns true if that
+ * has freed any. */
+bool place_allocator_yield_ports(struct place_allocator *allocator,
+                                 const uint8_t pod_uid[static 16], bool yields);
 /* Returns true if a pod that was admitted with `force` may start: all reservations fit, and no
  * other pod has its host ports. O(pods * ports). */
 bool place_allocator_is_clear(const struct place_allocator *allocator,
