@@ -50,9 +50,10 @@ case_an_ingress_host_belongs_to_one_namespace() {
         "$(tenant_ingress blue a.example /blue | machine_exec m1 shoal apply -f - 2>&1)"
 
     tenant_ingress blue b.example / | machine_exec m1 shoal apply -f -
-    expect_match "an old Service that is edited" "serves the Ingresses of other namespaces" \
-        "$(tenant_service old LoadBalancer | machine_exec m1 shoal apply -f - 2>&1)"
-    expect_match "a tenant's new Service" "serves the Ingresses of other namespaces" \
+    tenant_service old LoadBalancer | machine_exec m1 shoal apply -f -
+    expect_match "an old Service that is edited" "host port [0-9]+ is used by the Ingresses" \
+        "$(machine_exec m1 shoal describe service old -n red)"
+    expect_match "a tenant's new Service" "serves the Ingresses" \
         "$(tenant_service new LoadBalancer | k_as red m1 create -f -)"
     expect_match "a tenant's host port" "hostPort 443 is reserved for Ingresses" \
         "$(printf '%s\n' --- '{apiVersion: v1, kind: Pod, metadata: {name: p, namespace: red}, spec: {containers: [{name: c, image: c, ports: [{containerPort: 1, hostPort: 443}]}]}}' |

@@ -7,11 +7,14 @@
 #include "lookup/lookup.h"
 #include "model/decode/gateway.h"
 #include "model/decode/workload.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/validation/canonical.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
+#include "service/port_requests.h"
 #include "shoal/gateways.h"
+#include "shoal/quarantine.h"
 
 struct write_check {
     struct api *api;
@@ -37,15 +40,38 @@ static bool is_api_port(struct write_check *check, const struct model_host_port 
            port->port == self.record->api_port;
 }
 
+/* The Ingresses compete for their ports with the age of the oldest. Rejects a change that could
+ * make an object count that is older than the port of another namespace's Service. */
+static void check_proxy_ports(struct write_check *check)
+{
+    const struct services *services = core_services(check->core);
+    struct core_object stored;
+    if (check->is_by_owner || !core_object(check->core, check->key, &stored))
+        return;
+    for (size_t i = 0; i < 2 && check->reason.size_bytes == 0; i++) {
+        const uint16_t port = services_ingress_ports(services)[i];
+        const struct service *holder =
+            port != 0 ? services_at_port(services, MODEL_PROTOCOL_TCP, port) : NULL;
+        if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
+            stored.created_wall_ms <=
+                service_port_request(holder, MODEL_PROTOCOL_TCP, port).wall_ms)
+            buf_printf(&check->reason,
+                       "the new class could take port %u from a Service of another namespace; "
+                       "create a new object instead",
+                       port);
+    }
+}
+
 static void check_ingress(struct write_check *check)
 {
     struct model_ingress ingress;
     struct error error = ERROR_INIT;
     if (model_ingress_decode(check->body, &ingress, &error) < 0)
         return; /* The Ingress is not served, and its status explains why. */
-    if (ingress_is_served(check->core, ingress.class_name))
-        (void)services_ingress_allows(core_services(check->core), check->key, &ingress,
-                                      check->body.size_bytes, &check->reason);
+    if (ingress_is_served(check->core, ingress.class_name) &&
+        services_ingress_allows(core_services(check->core), check->key, &ingress,
+                                check->body.size_bytes, &check->reason))
+        check_proxy_ports(check);
     model_ingress_fini(&ingress);
 }
 
@@ -57,8 +83,13 @@ static void check_ingress_class(struct write_check *check)
 
 static void check_gateway_object(struct write_check *check)
 {
+    struct core_object stored;
     (void)core_services(check->core);
-    (void)core_gateway_allows(check->core, check->key, check->body, &check->reason);
+    if (core_gateway_allows(check->core, check->key, check->body, &check->reason) &&
+        core_object(check->core, check->key, &stored) &&
+        !slice_equal(slice_member(slice_from_member(stored.body, "spec"), "gatewayClassName"),
+                     slice_member(slice_from_member(check->body, "spec"), "gatewayClassName")))
+        check_proxy_ports(check);
 }
 
 static void note_catch_all(const struct services *services, enum model_gateway_kind kind,
@@ -84,6 +115,32 @@ void exposure_note_catch_all(struct api_request *request, const struct resource_
                            json);
 }
 
+static struct bytes body_before_write(struct api *api, const struct model_object *object)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object stored = {.key = NULL};
+    (void)core_raw_object(api->host.core, model_key_format(&object->key, key), &stored);
+    return stored.body;
+}
+
+bool exposure_record_service(struct api_request *request, const struct model_object *object,
+                             json_t *json)
+{
+    const struct port_request now = {api_now(request->api).wall_ms,
+                                     !access_is_owner(&request->user)};
+    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    return json_object_set_new(
+               json, "shoal",
+               service_record_requests(body_before_write(request->api, object), after, now)) == 0;
+}
+
+bool exposure_record_ingress(struct api_request *request, const struct model_object *object,
+                             json_t *json)
+{
+    return ingress_record_request(body_before_write(request->api, object),
+                                  !access_is_owner(&request->user), json);
+}
+
 /* ---- LoadBalancer Services */
 
 /* Returns true if the Service uses its own ports on the addresses of the nodes. */
@@ -103,41 +160,35 @@ static bool wants_port(const struct service *service, const struct model_service
     return false;
 }
 
-/* Rejects a LoadBalancer port that is already in use. Conflicts go to the oldest Service, so
- * without this check, editing an old Service could take a newer one's port. A tenant's Service
- * could also take ports 80 and 443 while the Ingresses are being recreated. */
-static void check_balancer_port(struct write_check *check, const struct service *stored,
-                                const struct model_service_port *port)
+/* Rejects a tenant's request for a port that has an owner on all nodes. The request would only
+ * wait, but would win as soon as that owner is deleted to be created again. */
+static void check_port_is_free(struct write_check *check, enum model_protocol protocol,
+                               uint16_t port)
 {
     const struct services *services = core_services(check->core);
-    const struct service *holder = services_at_port(services, port->protocol, port->port);
-    if (wants_port(stored, port))
-        return;
-    if (holder != NULL && stored != NULL &&
-        strcmp(holder->namespace_name, check->namespace_name) != 0)
+    const struct service *holder = services_at_port(services, protocol, port);
+    if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0)
         buf_printf(&check->reason,
-                   "port %u on the nodes is used by Service %s/%s; use another port", port->port,
+                   "port %u on the nodes is used by Service %s/%s; use another port", port,
                    holder->namespace_name, holder->name);
-    else if (is_ingress_port(services, port->protocol, port->port) &&
-             (stored != NULL || !check->is_by_owner) &&
-             services_others_have_ingresses(services, check->namespace_name))
+    else if (holder == NULL && is_ingress_port(services, protocol, port) &&
+             services_have_routes(services))
         buf_printf(&check->reason,
-                   "port %u on the nodes serves the Ingresses of other namespaces; use an Ingress "
-                   "or another port",
-                   port->port);
+                   "port %u on the nodes serves the Ingresses; use an Ingress or another port",
+                   port);
 }
 
 static void check_service(struct write_check *check)
 {
     struct model_service spec;
     struct error ignored = ERROR_INIT;
-    if (model_service_decode(check->body, &spec, &ignored) < 0)
+    if (check->is_by_owner || model_service_decode(check->body, &spec, &ignored) < 0)
         return;
     const struct service *stored =
         services_find(core_services(check->core), check->namespace_name, check->name);
     for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++)
-        if (listens_on_nodes(&spec))
-            check_balancer_port(check, stored, &spec.ports[i]);
+        if (listens_on_nodes(&spec) && !wants_port(stored, &spec.ports[i]))
+            check_port_is_free(check, spec.ports[i].protocol, spec.ports[i].port);
     model_service_fini(&spec);
 }
 
@@ -159,7 +210,6 @@ static void check_host_port(struct write_check *check, const struct model_worklo
                             const struct model_host_port *port)
 {
     const struct services *services = core_services(check->core);
-    const struct service *holder = services_at_port(services, port->protocol, port->port);
     if (is_ingress_port(services, port->protocol, port->port))
         buf_printf(&check->reason,
                    "hostPort %u is reserved for Ingresses, and only a cluster administrator can "
@@ -175,10 +225,8 @@ static void check_host_port(struct write_check *check, const struct model_worklo
                    "hostPort %u is reserved for node ports, and only a cluster administrator can "
                    "use it; use a NodePort Service or a port outside %d to %d",
                    port->port, MODEL_NODE_PORT_MIN, MODEL_NODE_PORT_MAX);
-    else if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
-             !has_host_port(stored, port))
-        buf_printf(&check->reason, "hostPort %u is used by Service %s/%s; use another port",
-                   port->port, holder->namespace_name, holder->name);
+    else if (!has_host_port(stored, port)) /* The nodes refuse the pods in any case. */
+        check_port_is_free(check, port->protocol, port->port);
 }
 
 /* Spares most workloads the decoding. Canonical JSON has no escapes in these keys. */

@@ -8,6 +8,11 @@
  * host ports. Sends an error response and returns false on denial. */
 bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object);
+/* The `record` hooks for service/port_requests.h. The second is also for Gateways. */
+bool exposure_record_service(struct api_request *request, const struct model_object *object,
+                             json_t *json);
+bool exposure_record_ingress(struct api_request *request, const struct model_object *object,
+                             json_t *json);
 /* Records in an object of the Gateway API what it must not claim. Leaves other objects alone. */
 void exposure_note_catch_all(struct api_request *request, const struct resource_path *path,
                              json_t *json);

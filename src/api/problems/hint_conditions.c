@@ -107,7 +107,9 @@ static const struct {
     {"PoliciesNotEnforced", fix_nftables},
     {"ServicesUnavailable", fix_nftables},
     {"ServicePortInUse",
-     "Stop the process that `ss -lntup` shows on {name}, or give the Service another port."},
+     "Give the Service another port, or stop its owner. `ss -lntup` shows processes on {name}."},
+    {"HostPortInUse",
+     "Give the pod another hostPort, or stop the process that `ss -lntup` shows on {name}."},
     {"SnapshotFailed", "Fix the error in the message. `shoal events -A --types Warning` shows the "
                        "failures of each PVC."},
     {"DiskFailed", fix_faulty_disk},

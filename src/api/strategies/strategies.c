@@ -3,6 +3,7 @@
 #include "admission/default_forms.h"
 #include "admission/plugins.h"
 #include "admission/policies.h"
+#include "admission/port_conflicts.h"
 #include "auth/authorize.h"
 #include "certificate_requests.h"
 #include "custom/custom.h"
@@ -38,7 +39,8 @@ static const struct strategy strategies[MODEL_KINDS_COUNT] = {
                                               .check_status = certificate_request_check_status},
     [MODEL_KIND_LIMITRANGE] = {.choose = limitrange_choose},
     [MODEL_KIND_SECRET] = {.grant = secret_grant},
-    [MODEL_KIND_SERVICE] = {.choose = service_choose},
+    [MODEL_KIND_SERVICE] = {.choose = service_choose, .record = exposure_record_service},
+    [MODEL_KIND_INGRESS] = {.record = exposure_record_ingress},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.choose = pvc_choose, .admit = pvc_admit},
     [MODEL_KIND_PERSISTENTVOLUME] = {.choose = volume_choose, .admit = volume_admit},
     [MODEL_KIND_ENDPOINTS] = {.choose = endpoints_choose},

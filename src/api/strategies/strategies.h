@@ -19,6 +19,8 @@ struct strategy {
                   struct model_object *object);
     /* Optional. Sets server-assigned values that depend on the validated object. */
     void (*finish)(struct api *api, struct model_object *object);
+    /* Optional. Adds the member "shoal" to `json`, the parsed `object`. Returns true if it did. */
+    bool (*record)(struct api_request *request, const struct model_object *object, json_t *json);
     /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
     bool (*admit)(struct api_request *request, const struct model_object *object);
     /* Optional. Checks the permissions for a written status. Responds and returns false on denial.

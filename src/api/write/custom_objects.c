@@ -6,6 +6,7 @@
 #include "custom/custom.h"
 #include "floating/floating.h"
 #include "model/custom/object.h"
+#include "model/decode/gateway.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -142,6 +143,8 @@ bool custom_store(struct api_request *request, const struct resource_path *path,
         conversion_require(request, &path->kind->custom->definition->storage->info, &body);
     if (is_ready) {
         add_records(request->api, path, model_key_format(&object->key, key), has_changed, body);
+        if (model_gateway_kind_of(key) == MODEL_GATEWAY)
+            (void)exposure_record_ingress(request, object, body);
         is_ready = set_body(request, body, object);
     }
     return is_ready;

@@ -8,6 +8,7 @@
 #include "lookup/lookup.h"
 #include "managers.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
@@ -54,6 +55,21 @@ static bool record_object_managers(struct write *write)
         return true;
     }
     return managed_record(write, &write->object);
+}
+
+static bool add_server_record(struct write *write)
+{
+    struct model_object *object = &write->object;
+    const struct strategy *strategy = strategy_of(write->path.kind);
+    if (strategy->record == NULL)
+        return true;
+    json_auto_t *json =
+        model_body_parse((struct bytes){(const uint8_t *)object->canonical, object->size_bytes});
+    if (strategy->record(write->request, object, json)) {
+        mem_free(object->canonical);
+        object->canonical = model_dump_generated(json, &object->size_bytes);
+    }
+    return true;
 }
 
 static bool finish_object(struct write *write)
@@ -181,6 +197,7 @@ static const struct write_stage validation_stages[] = {
     {WRITE_VALIDATING, record_object_managers},
     {WRITE_VALIDATING, finish_object},
     {WRITE_VALIDATING, scale_basis_record},
+    {WRITE_VALIDATING, add_server_record},
     {WRITE_VALIDATING, set_body},
     {WRITE_VALIDATING, protect_builtin},
     {WRITE_VALIDATING, divert_generated},

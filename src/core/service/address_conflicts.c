@@ -1,6 +1,6 @@
 /* Resolves conflicts over cluster IPs and host ports. The node that accepts a write chooses these,
- * so two Services can get the same value during a partition. The older Service, by creation time
- * and UID, keeps it, and the newer gets a free value (docs/adr/0035). Ingresses compete for ports
+ * so two Services can get the same value during a partition. The earlier request, by time
+ * and UID, keeps it, and the later gets a free value (docs/adr/0035). Ingresses compete for ports
  * 80 and 443 with the age of the oldest Ingress. The API's address is always taken. */
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +14,7 @@ struct request {
     enum request_kind kind;
     enum model_protocol protocol; /* Only for a port. */
     uint32_t value;
+    wall_ms_t wall_ms;
     const struct entry *entry;
     uint32_t *address; /* Where to store the granted value. */
     uint16_t *port;
@@ -31,8 +32,8 @@ static int compare(const void *a, const void *b)
         return x->protocol < y->protocol ? -1 : 1;
     if (x->value != y->value)
         return x->value < y->value ? -1 : 1;
-    if (x->entry->created_wall_ms != y->entry->created_wall_ms)
-        return x->entry->created_wall_ms < y->entry->created_wall_ms ? -1 : 1;
+    if (x->wall_ms != y->wall_ms)
+        return x->wall_ms < y->wall_ms ? -1 : 1;
     int order = memcmp(x->entry->value.uid, y->entry->value.uid, sizeof(x->entry->value.uid));
     /* Last tie-breaker: a Service may request the same number as both nodePort and port. */
     return order != 0 ? order : x->port < y->port ? -1 : x->port > y->port;
@@ -53,11 +54,13 @@ static size_t put_requests(struct entry *entry, struct request *requests)
     if (spec->cluster_ip != 0)
         requests[count++] = (struct request){.kind = REQUEST_ADDRESS,
                                              .value = spec->cluster_ip,
+                                             .wall_ms = entry->created_wall_ms,
                                              .entry = entry,
                                              .address = &entry->value.cluster_ip,
                                              .replaced = true,
                                              .taken = &entry->value.address_taken};
-    for (size_t i = 0; i < spec->ports_count && !entry->value.over_budget; i++) {
+    /* A Service over its budget keeps its ports, because it would take them back later. */
+    for (size_t i = 0; i < spec->ports_count; i++) {
         const struct model_service_port *port = &spec->ports[i];
         struct request request = {.kind = REQUEST_PORT,
                                   .protocol = port->protocol,
@@ -66,6 +69,8 @@ static size_t put_requests(struct entry *entry, struct request *requests)
                                   .taken = &entry->value.port_taken};
         if (port->node_port != 0) {
             request.value = port->node_port;
+            request.wall_ms =
+                service_port_request(&entry->value, port->protocol, port->node_port).wall_ms;
             request.port = &entry->ports[i];
             request.replaced = true;
             requests[count++] = request;
@@ -73,6 +78,8 @@ static size_t put_requests(struct entry *entry, struct request *requests)
         }
         if (spec->type == MODEL_SERVICE_LOAD_BALANCER && spec->floating_ip == 0) {
             request.value = port->port;
+            request.wall_ms =
+                service_port_request(&entry->value, port->protocol, port->port).wall_ms;
             request.port = &entry->ports[spec->ports_count + i];
             requests[count++] = request;
         }
@@ -143,7 +150,7 @@ static bool is_reserved(const struct services *services, const struct request *r
 {
     return request->kind == REQUEST_PORT &&
            (services_agents_use_port(services, request->protocol, request->value) ||
-            services_ingresses_use_port(services, request->entry, request->protocol,
+            services_ingresses_use_port(services, request->wall_ms, request->protocol,
                                         request->value));
 }
 

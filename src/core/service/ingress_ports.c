@@ -19,7 +19,8 @@ size_t services_read_ingresses(struct services *services, const struct store *st
     services->references_stale = table->gateway_records_count > 0;
     for (size_t i = 0; i < table->records_count; i++) {
         const struct ingress_record *record = table->records[i];
-        if (record->is_served && (oldest_wall_ms == 0 || record->created_wall_ms < oldest_wall_ms))
+        if (ingress_record_needs_ports(record) &&
+            (oldest_wall_ms == 0 || record->created_wall_ms < oldest_wall_ms))
             oldest_wall_ms = record->created_wall_ms;
         if (ingress_record_ip(record) != 0)
             addresses_hash = hash64_pair(hash64(record->key, strlen(record->key), addresses_hash),
@@ -39,21 +40,11 @@ bool services_have_routes(const struct services *services)
     return services->ingress_wall_ms != 0;
 }
 
-bool services_others_have_ingresses(const struct services *services, const char *namespace_name)
-{
-    const struct ingress_table *table = &services->ingresses;
-    for (size_t i = 0; i < table->records_count; i++)
-        if (table->records[i]->is_served &&
-            strcmp(table->records[i]->namespace_name, namespace_name) != 0)
-            return true;
-    return false;
-}
-
-bool services_ingresses_use_port(const struct services *services, const struct entry *entry,
+bool services_ingresses_use_port(const struct services *services, wall_ms_t wall_ms,
                                  enum model_protocol protocol, uint32_t port)
 {
     return protocol == MODEL_PROTOCOL_TCP && services->ingress_wall_ms != 0 &&
-           services->ingress_wall_ms <= entry->created_wall_ms && port != 0 &&
+           services->ingress_wall_ms <= wall_ms && port != 0 &&
            (port == services->ingress_ports[0] || port == services->ingress_ports[1]);
 }
 

@@ -119,6 +119,7 @@ struct ingress_record *ingress_record_new(const struct store_object *object)
     record->version_node = object->version.node;
     record->created_wall_ms = object->created_wall_ms;
     record->body_bytes = object->body.size_bytes;
+    record->is_by_tenant = ingress_is_by_tenant(object->body);
     if (!model_key_parse(object->key, &key))
         return record;
     record->namespace_name = keep(record, key.namespace_name);

@@ -22,7 +22,8 @@ struct ingress_record {
     size_t hosts_count;
     struct ingress_usage usage;
     size_t body_bytes;
-    bool is_valid;                  /* It is an Ingress, and could be decoded. */
+    bool is_valid; /* It is an Ingress, and could be decoded. */
+    bool is_by_tenant;
     struct gateway_record *gateway; /* NULL unless it is an object of the Gateway API. */
 
     /* Set by `ingress_table_settle`. */
@@ -57,6 +58,11 @@ struct ingress_table {
     uint64_t addresses_hash; /* Of the Gateways that have stored a floating address. */
     uint64_t revision;
 };
+
+/* ---- port_requests.c */
+bool ingress_is_by_tenant(struct bytes body);
+/* A route does not count, because only its Gateway makes it use the nodes' ports. */
+bool ingress_record_needs_ports(const struct ingress_record *record);
 
 /* ---- ingress_table.c */
 void ingress_table_fini(struct ingress_table *table);

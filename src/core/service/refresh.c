@@ -242,7 +242,11 @@ static void read_service(struct services *services, const struct model_key *key,
             return;
         services->work_bytes += object->body.size_bytes;
         if (model_service_decode(object->body, &spec, &ignored) == 0) {
-            services_put(services, &spec, object->uid, object->created_wall_ms)->body_hash = hash;
+            struct entry *entry =
+                services_put(services, &spec, object->uid, object->created_wall_ms);
+            entry->body_hash = hash;
+            json_decref(entry->requests);
+            entry->requests = services_read_requests(object->body);
             return;
         }
     }

@@ -10,6 +10,7 @@
 #include "model/decode/network_policy.h"
 #include "model/kind.h"
 #include "service/floating.h"
+#include "service/port_requests.h"
 #include "service/refresh.h"
 
 /* Maximum removed Services remembered for `services_each_changed`. */
@@ -24,10 +25,11 @@
 #define SERVICES_STEP_BYTES 512
 
 struct entry {
-    struct service value; /* The public view. */
+    struct service value; /* The public view. Must come first. */
     struct model_service spec;
     char *namespace_name, *name; /* Owned. */
     wall_ms_t created_wall_ms;
+    json_t *requests; /* See service/port_requests.h. May be NULL. */
     /* Hash of the selector's first label, for quickly ruling out pods that do not match. */
     uint64_t filter;
     uint64_t body_hash;
@@ -155,9 +157,12 @@ void services_free_pools(struct services *services);
 /* ---- ingress_ports.c */
 /* Refreshes the Ingress table. Returns the remaining steps. */
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps);
-/* Returns true if an Ingress that is older than the Service uses this port. */
-bool services_ingresses_use_port(const struct services *services, const struct entry *entry,
+/* Returns true if an Ingress that is older than a request at `wall_ms` uses this port. */
+bool services_ingresses_use_port(const struct services *services, wall_ms_t wall_ms,
                                  enum model_protocol protocol, uint32_t port);
+
+/* ---- port_requests.c */
+json_t *services_read_requests(struct bytes body);
 
 /* ---- pod_templates.c */
 uint64_t services_filter(const struct model_pair *pair);

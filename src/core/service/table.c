@@ -23,6 +23,7 @@ static void free_entry(struct entry *entry)
 {
     model_service_fini(&entry->spec);
     arena_fini(&entry->endpoints);
+    json_decref(entry->requests);
     mem_free(entry->ports);
     mem_free(entry->namespace_name);
     mem_free(entry->name);

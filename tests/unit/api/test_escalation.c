@@ -528,6 +528,24 @@ START_TEST(a_host_port_does_not_take_the_port_of_a_service)
 }
 END_TEST
 
+#define OLD_BALANCER "/api/v1/namespaces/default/services/old"
+
+START_TEST(a_tenant_cannot_wait_for_the_port_of_a_service)
+{
+    ck_assert_int_eq(as(tenant, "POST", "/api/v1/namespaces/default/services", BALANCER("old", 81)),
+                     201);
+    again("POST", "/api/v1/namespaces/kube-system/services", BALANCER("db", 5432), 201);
+    rig_turn(&rig, 1000);
+    ck_assert_int_eq(
+        as(tenant, "POST", "/api/v1/namespaces/default/services", BALANCER("new", 5432)), 403);
+    ck_assert_int_eq(as(tenant, "PUT", OLD_BALANCER, BALANCER("old", 5432)), 403);
+    again("PUT", OLD_BALANCER, BALANCER("old", 5432), 200);
+    again("GET", OLD_BALANCER, NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "is used by Service kube-system/db"));
+    ck_assert_ptr_null(json_object_get(response.json, "shoal"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/escalation");
@@ -554,6 +572,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_apply_does_not_lend_privileges_to_a_container_of_a_tenant, 0, 3);
     tcase_add_test(tcase, the_token_of_a_replica_expires_with_it);
     tcase_add_test(tcase, a_host_port_does_not_take_the_port_of_a_service);
+    tcase_add_test(tcase, a_tenant_cannot_wait_for_the_port_of_a_service);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -302,22 +302,18 @@ struct reallocation {
     struct arena arena;
     const struct floating_nodes *nodes; /* NULL until needed. */
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_object object; /* With its new address. A Gateway has only its body. */
+    struct model_object object; /* Only the body, with its new address. */
 };
 
 static bool load_with_address(struct reallocation *reallocation, uint32_t ip)
 {
     struct core_object stored;
-    struct model_issues issues;
     if (!core_object(reallocation->core, reallocation->key, &stored))
         return false;
     json_auto_t *json = model_body_parse(stored.body);
     model_service_set_floating_ip(json, ip);
-    bool is_valid = model_load_json(json, NULL, &reallocation->object, &issues) == 0;
-    model_issues_fini(&issues);
-    if (!is_valid)
-        reallocation->object.canonical = NULL;
-    return is_valid;
+    reallocation->object.canonical = model_dump_generated(json, &reallocation->object.size_bytes);
+    return true;
 }
 
 /* Returns 0 unless this node coordinates the object, and an address is free. */

@@ -2,8 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "lib.h"
 #include "service/floating.h"
+#include "service/port_requests.h"
 #include "service/refresh.h"
 
 /* A service table over a store with one workload, "web", whose pods run version 1 or 2. */
@@ -325,6 +327,34 @@ START_TEST(ingresses_and_older_services_keep_their_ports)
     remove_service(&world, INGRESS_KEY, 9, 50);
     ck_assert_str_eq(taken(&world, "young"), "");
     ck_assert_uint_eq(services_find(world.services, "default", "young")->balancer_ports[0], 80);
+    end(&world);
+}
+END_TEST
+
+#define OLD_SERVICE(record, port)                                                                  \
+    "{\"metadata\":{\"name\":\"old\",\"namespace\":\"default\"}," record                           \
+    "\"spec\":{\"ports\":[{\"port\":" #port "}],\"type\":\"LoadBalancer\"}}"
+
+/* As when two nodes accept the writes during a partition. */
+START_TEST(an_edit_does_not_inherit_the_age_of_its_service)
+{
+    char body[400], text[100] = "";
+    struct world world = begin();
+    if (_i == 0)
+        put_service(&world, "young", 1, 30, "'type':'LoadBalancer','ports':[{'port':80}]");
+    else
+        put_ingress(&world, 30, "nginx");
+    json_auto_t *record = service_record_requests(bytes_of_string(OLD_SERVICE("", 81)),
+                                                  bytes_of_string(OLD_SERVICE("", 80)),
+                                                  (struct port_request){WALL_0 + 40, true});
+    (void)json_dumpb(record, text, sizeof(text) - 1, JSON_COMPACT);
+    (void)snprintf(body, sizeof(body), OLD_SERVICE("'shoal':%s,", 80), text);
+    put_quoted(&world, "services/default/old", 2, 10, body);
+    ck_assert_str_ne(taken(&world, "old"), "");
+    json_auto_t *again =
+        service_record_requests(bytes_of_string(body), bytes_of_string(OLD_SERVICE("", 80)),
+                                (struct port_request){WALL_0 + 50, false});
+    ck_assert(json_equal(record, again));
     end(&world);
 }
 END_TEST
@@ -745,6 +775,7 @@ int main(void)
     tcase_add_loop_test(tcase, compatible_services_share_a_floating_address, 0,
                         sizeof(sharings) / sizeof(sharings[0]));
     tcase_add_test(tcase, the_services_of_an_address_are_limited);
+    tcase_add_loop_test(tcase, an_edit_does_not_inherit_the_age_of_its_service, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

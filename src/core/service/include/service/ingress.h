@@ -33,8 +33,6 @@ bool services_ingress_is_admitted(const struct services *services, const char *k
  * them with `model_ingress_fini`. Serve only the routes whose namespace owns their host. */
 bool services_ingress_routes(const struct services *services, const char *key, struct bytes body,
                              struct arena *arena, struct model_ingress *ret_ingress);
-/* Returns true if a namespace other than this one has an Ingress. O(n). */
-bool services_others_have_ingresses(const struct services *services, const char *namespace_name);
 
 /* Visits the problems that keep the Ingress from being served as written. `reason` is an Event
  * reason. */

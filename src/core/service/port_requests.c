@@ -1,0 +1,113 @@
+#include "service/port_requests.h"
+
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "model/encoding/json_slice.h"
+#include "services_internal.h"
+
+#define PORT_KEY_BYTES 16
+
+static const char *port_key(enum model_protocol protocol, uint16_t port,
+                            char key[static PORT_KEY_BYTES])
+{
+    (void)snprintf(key, PORT_KEY_BYTES, "%u/%u", port, (unsigned)protocol);
+    return key;
+}
+
+/* Returns the ports that a Service requests on the nodes, as keys. */
+static json_t *requested_ports(struct bytes body)
+{
+    char key[PORT_KEY_BYTES];
+    struct model_service spec;
+    json_t *ports = json_object();
+    if (body.size_bytes == 0 || model_service_decode(body, &spec, &ERROR_INIT) < 0)
+        return ports;
+    for (size_t i = 0; i < spec.ports_count; i++) {
+        const struct model_service_port *port = &spec.ports[i];
+        if (port->node_port != 0)
+            (void)json_object_set_new(ports, port_key(port->protocol, port->node_port, key),
+                                      json_true());
+        if (spec.type == MODEL_SERVICE_LOAD_BALANCER && spec.floating_ip == 0)
+            (void)json_object_set_new(ports, port_key(port->protocol, port->port, key),
+                                      json_true());
+    }
+    model_service_fini(&spec);
+    return ports;
+}
+
+json_t *services_read_requests(struct bytes body)
+{
+    const struct bytes records = slice_member(slice_from_member(body, "shoal"), "ports");
+    return records.size_bytes > 0 ? slice_parse(records) : NULL;
+}
+
+json_t *service_record_requests(struct bytes before, struct bytes after,
+                                struct port_request request)
+{
+    json_auto_t *old_ports = requested_ports(before), *ports = requested_ports(after);
+    json_auto_t *old_records = services_read_requests(before), *records = json_object();
+    const json_int_t wall_ms = before.size_bytes > 0 ? (json_int_t)request.wall_ms : 0;
+    const char *key;
+    json_t *value;
+    json_object_foreach(ports, key, value)
+    {
+        if (json_object_get(old_ports, key) != NULL)
+            (void)json_object_set(records, key, json_object_get(old_records, key));
+        else if (wall_ms != 0 || request.is_by_tenant)
+            (void)json_object_set_new(records, key,
+                                      json_pack("[I, b]", wall_ms, request.is_by_tenant));
+    }
+    return json_object_size(records) > 0 ? json_pack("{s:O}", "ports", records) : NULL;
+}
+
+struct port_request service_port_request(const struct service *service,
+                                         enum model_protocol protocol, uint16_t port)
+{
+    char key[PORT_KEY_BYTES];
+    const struct entry *entry = (const struct entry *)service;
+    for (size_t i = 0; service->port_taken && i < service->spec->ports_count; i++)
+        if (service->node_ports[i] == port && service->spec->ports[i].protocol == protocol) {
+            port = service->spec->ports[i].node_port; /* It may have been replaced. */
+            break;
+        }
+    const json_t *record = entry->requests != NULL
+                               ? json_object_get(entry->requests, port_key(protocol, port, key))
+                               : NULL;
+    return (struct port_request){
+        max_u64(entry->created_wall_ms, (uint64_t)json_integer_value(json_array_get(record, 0))),
+        json_is_true(json_array_get(record, 1))};
+}
+
+/* ---- The ports of the ingress proxy */
+
+bool ingress_is_by_tenant(struct bytes body)
+{
+    return slice_member(slice_from_member(body, "shoal"), "tenant").size_bytes > 0;
+}
+
+bool ingress_record_request(struct bytes stored, bool is_by_tenant, json_t *json)
+{
+    if (!(stored.size_bytes > 0 ? ingress_is_by_tenant(stored) : is_by_tenant))
+        return false;
+    if (json_object_get(json, "shoal") == NULL)
+        (void)json_object_set_new(json, "shoal", json_object());
+    (void)json_object_set_new(json_object_get(json, "shoal"), "tenant", json_true());
+    return true;
+}
+
+bool ingress_record_needs_ports(const struct ingress_record *record)
+{
+    return record->is_served &&
+           (record->gateway == NULL || model_gateway_kind_of(record->key) == MODEL_GATEWAY);
+}
+
+bool services_routes_are_by_tenants(const struct services *services)
+{
+    for (size_t i = 0; i < services->ingresses.records_count; i++) {
+        const struct ingress_record *record = services->ingresses.records[i];
+        if (ingress_record_needs_ports(record) && !record->is_by_tenant)
+            return false;
+    }
+    return true;
+}
