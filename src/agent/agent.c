@@ -45,6 +45,7 @@
 #include "network/node_address.h"
 #include "network/pod_network.h"
 #include "network/policies.h"
+#include "network/port_watch.h"
 #include "network/services.h"
 #include "pods/pods.h"
 #include "podspec/devices.h"
@@ -260,6 +261,7 @@ static int open_workloads(struct agent *agent, struct error *error)
     agent_step(agent, &(struct event){.kind = EVENT_ROUTED, .sequence = 0});
     history_file_open(agent);
     metadata_access_open(agent);
+    port_watch_open(agent, services_reinstall, ingress_proxy_services_changed);
     if (containers_open(agent, error) < 0)
         return -1;
     ingress_proxy_open(agent);

@@ -16,6 +16,7 @@
 #include "network/floating.h"
 #include "network/metadata_access.h"
 #include "network/network_watch.h"
+#include "network/port_watch.h"
 #include "network/services.h"
 #include "pipelines/mlflow.h"
 #include "pods/configs.h"
@@ -104,6 +105,7 @@ static void on_object(struct agent *agent, struct bytes key)
     core_enter(agent->core, text);
     loaded_changed(agent, key);
     metadata_access_changed(agent, text);
+    port_watch_changed(agent, text);
     backups_changed(agent, text);
     update_dependents(agent, text);
     core_leave(agent->core);

@@ -149,11 +149,11 @@ void __wrap_agent_failure(struct agent *agent, const char *reason, const char *w
     (void)agent, (void)reason, (void)what, (void)error;
 }
 
-WRAP(podnet_is_port_held);
-bool __wrap_podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port)
+WRAP(podnet_each_listener);
+bool __wrap_podnet_each_listener(struct podnet *podnet, podnet_listener_visit *visit)
 {
-    (void)podnet, (void)protocol;
-    return port == 22;
+    visit(podnet, &(struct port_owner){.kind = PORT_HOST, .protocol = IPPROTO_TCP, .port = 22});
+    return true;
 }
 
 WRAP(host_capacity);

@@ -24,12 +24,14 @@
 #include "model/validation/name.h"
 #include "network/dns_port.h"
 #include "network/podnet.h"
+#include "network/ports.h"
 #include "network/services.h"
 #include "podspec/pod_table.h"
 #include "request_rates.h"
 #include "runtime/runtime.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
+#include "service/port_requests.h"
 #include "service_entries.h"
 #include "shoal/quarantine.h"
 #include "state/problems.h"
@@ -75,7 +77,8 @@ struct ingress_proxy {
     bool ingresses_stale, services_stale; /* All Ingress or all Service entries must be rebuilt. */
     /* Namespace marked for rebuilding in this iteration. */
     char marked_namespace[MODEL_NAMESPACE_CHARS_MAX + 1];
-    uint16_t ports[2]; /* Open Ingress ports. */
+    uint16_t ports[2];   /* Open Ingress ports. */
+    bool is_withheld[2]; /* Only tenants need the port, and it has another owner. */
     struct request_counts *counts;
     uv_timer_t urgent_timer;
     uint64_t urgent_after_us;              /* The end of the pause between early reports. */
@@ -491,8 +494,12 @@ static bool choose_ports(struct ingress_proxy *ingress_proxy)
     for (size_t i = 0; i < 2; i++) {
         bool open = ingress_proxy->agent->serves_http && !ingress_proxy->agent->leaves &&
                     services_at_port(services, MODEL_PROTOCOL_TCP, all[i]) == NULL;
-        uint16_t port = open ? all[i] : 0;
-        changed |= port != ingress_proxy->ports[i];
+        const bool is_withheld = open &&
+                                 podnet_is_proxy_port_taken(ingress_proxy->agent->podnet, i) &&
+                                 services_routes_are_by_tenants(services);
+        uint16_t port = open && !is_withheld ? all[i] : 0;
+        changed |= port != ingress_proxy->ports[i] || is_withheld != ingress_proxy->is_withheld[i];
+        ingress_proxy->is_withheld[i] = is_withheld;
         ingress_proxy->ports[i] = port;
     }
     return changed;
@@ -544,6 +551,19 @@ static void on_update_timer(uv_timer_t *timer)
         services_proxy_updated(ingress_proxy->agent, routing_sequence);
 }
 
+/* `problem` is the shim's, and names the ports on which it cannot listen. */
+static void note_proxy_ports(const struct ingress_proxy *ingress_proxy, const char *problem)
+{
+    for (size_t i = 0; i < 2 && ingress_proxy->agent->podnet != NULL; i++) {
+        char text[24];
+        (void)snprintf(text, sizeof(text), "TCP port %u:", ingress_proxy->ports[i]);
+        podnet_note_proxy(ingress_proxy->agent->podnet, i,
+                          ingress_proxy->ports[i] == 0    ? PODNET_PROXY_CLOSED
+                          : strstr(problem, text) != NULL ? PODNET_PROXY_FAILED
+                                                          : PODNET_PROXY_OPEN);
+    }
+}
+
 /* ---- The interface */
 
 void ingress_proxy_serving(struct agent *agent, const char *problem)
@@ -551,9 +571,15 @@ void ingress_proxy_serving(struct agent *agent, const char *problem)
     struct ingress_proxy *ingress_proxy = agent->ingress_proxy;
     if (ingress_proxy == NULL)
         return;
-    agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
+    if (problem == NULL && (ingress_proxy->is_withheld[0] || ingress_proxy->is_withheld[1]))
+        agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR,
+                      "the HTTP or HTTPS port is in use by a pod or a process on this node, or was "
+                      "in the last 15 minutes");
+    else
+        agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
     (void)snprintf(ingress_proxy->problem, sizeof(ingress_proxy->problem), "%s",
                    problem != NULL ? problem : "");
+    note_proxy_ports(ingress_proxy, ingress_proxy->problem);
     ingress_proxy->served = true;
     services_try_again(agent); /* A Service may be waiting for an Ingress port. */
     schedule(ingress_proxy, 0);
@@ -595,6 +621,7 @@ void ingress_proxy_update_listeners(struct agent *agent)
                                                  .dns_port = PODNET_DNS_SERVER_PORT,
                                                  .http_port = agent->ingress_proxy->ports[0],
                                                  .https_port = agent->ingress_proxy->ports[1]};
+    note_proxy_ports(agent->ingress_proxy, agent->ingress_proxy->problem);
     runtime_serve_ingress_proxy(agent->runtime, &served);
 }
 

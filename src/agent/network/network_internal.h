@@ -18,6 +18,7 @@ struct network {
     struct on_demand *on_demand; /* Exists together with `services`. */
     struct policy_feed *policies;
     struct floating *floating;
+    struct port_watch *ports;
     json_t *metadata_namespaces; /* As keys. See metadata_access.h. */
     struct address lost_address; /* The previous local address, which the host no longer has. */
     bool is_address_settled;     /* A peer has confirmed or changed the local address. */

@@ -15,6 +15,7 @@
 #include "network_watch.h"
 #include "peer_paths.h"
 #include "policies.h"
+#include "port_watch.h"
 #include "self_test.h"
 #include "services.h"
 #include "transport/net.h"
@@ -67,6 +68,7 @@ void network_close(struct agent *agent)
     self_test_close(agent);
     services_close(agent);
     policies_close(agent);
+    port_watch_close(agent);
 }
 
 void network_free(struct agent *agent)
@@ -78,12 +80,13 @@ void network_free(struct agent *agent)
     services_release(agent);
     podnet_close(agent->podnet);
     policies_release(agent);
+    port_watch_free(agent);
     json_decref(agent->network->metadata_namespaces);
     mem_free(agent->network);
 }
 
 /* Converts a runtime pod to the pod network's type; the two modules are independent. */
-static struct podnet_pod pod_of(const struct runtime_pod *pod)
+static struct podnet_pod pod_of(const struct agent *agent, const struct runtime_pod *pod)
 {
     struct podnet_port *ports = MEM_NEW_ARRAY(struct podnet_port, pod->ports_count + 1);
     for (size_t i = 0; i < pod->ports_count; i++)
@@ -93,6 +96,8 @@ static struct podnet_pod pod_of(const struct runtime_pod *pod)
     const char *namespace_name = pod->namespace_name != NULL ? pod->namespace_name : "";
     return (struct podnet_pod){.id = pod->id,
                                .tenant = share_tenant(bytes_of_string(namespace_name)),
+                               .namespace_name = namespace_name,
+                               .is_confined = !port_watch_trusts(agent, namespace_name),
                                .ports = ports,
                                .ports_count = pod->ports_count};
 }
@@ -100,26 +105,29 @@ static struct podnet_pod pod_of(const struct runtime_pod *pod)
 static int attach(void *user, int netns_fd, const struct runtime_pod *pod,
                   const struct address *wanted, struct address *ret_address, struct error *error)
 {
-    struct podnet_pod converted = pod_of(pod);
-    int result = podnet_attach(user, netns_fd, &converted, wanted, ret_address, error);
+    const struct agent *agent = user;
+    struct podnet_pod converted = pod_of(agent, pod);
+    int result = podnet_attach(agent->podnet, netns_fd, &converted, wanted, ret_address, error);
     mem_free((void *)(uintptr_t)converted.ports);
     return result;
 }
 
 static void adopt(void *user, const struct runtime_pod *pod, const struct address *address)
 {
-    struct podnet_pod converted = pod_of(pod);
-    podnet_adopt(user, &converted, address);
+    const struct agent *agent = user;
+    struct podnet_pod converted = pod_of(agent, pod);
+    podnet_adopt(agent->podnet, &converted, address);
     mem_free((void *)(uintptr_t)converted.ports);
 }
 
 static void release(void *user, const struct address *address)
 {
-    podnet_release(user, address);
+    const struct agent *agent = user;
+    podnet_release(agent->podnet, address);
 }
 
 struct runtime_network network_of_runtime(struct agent *agent)
 {
     return (struct runtime_network){
-        .user = agent->podnet, .attach = attach, .adopt = adopt, .release = release};
+        .user = agent, .attach = attach, .adopt = adopt, .release = release};
 }

@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "base/hash.h"
 #include "base/integer.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "dns/message.h"
@@ -21,14 +22,16 @@
 #include "on_demand.h"
 #include "policies.h"
 #include "pool/pool.h"
+#include "port_watch.h"
 #include "service/floating.h"
+#include "service/port_requests.h"
 #include "service/service.h"
 #include "shoal/quarantine.h"
 #include "state/crashes.h"
 #include "state/problems.h"
 #include "state/step.h"
 
-/* Retry interval after a failure, or while a host process holds a port. */
+/* Retry interval after a failure, or while a port has another owner. */
 #define RETRY_MS 30000
 /* Delay before the first retry after a port was released, so that its previous owner has time to
  * close it. */
@@ -53,6 +56,7 @@ struct service_feed {
     uint64_t revision;     /* Table revision of the last batch; 0 forces a full update. */
     uint64_t api_revision; /* Revision of the API Service in the last batch. */
     uint64_t node_hash; /* Hash of the frontends of the Ingresses and the API in the last batch. */
+    json_t *conflicts;  /* For each "namespace/name" that lacks a port, why. */
     struct spared spared;
     uint64_t spared_hash; /* Hash of `spared` in the last batch. */
     uint32_t dns_ip;      /* The backend of "kube-dns" in the last batch. */
@@ -73,6 +77,16 @@ struct service_feed {
     bool settled;
     struct error error, hold_error;
 };
+
+static bool is_spared(const struct service_feed *feed, uint32_t ip)
+{
+    if (!model_service_range_contains(feed->spared.range, ip))
+        return false;
+    for (size_t i = 0; i < feed->spared.count; i++)
+        if (feed->spared.ips[i] == ip)
+            return true;
+    return false;
+}
 
 /* ---- Converting a Service to frontends */
 
@@ -147,16 +161,12 @@ static void put_single_backend(struct service_feed *feed, uint32_t ip, uint16_t 
     frontend->backends_count = 1;
 }
 
-/* Gives a floating address backends although no ready pod qualifies. Without any, its connections
- * would reach whatever uses the same port on all addresses of the node. */
-static void put_last_resort(struct service_feed *feed, const struct service *service, size_t port,
-                            struct podnet_frontend *frontend)
+/* Returns true if the Service's port on the nodes lacks the approval of an administrator. */
+static bool is_confined(const struct service_feed *feed, const struct service *service,
+                        size_t index, uint16_t port)
 {
-    /* Terminating pods serve until the address has moved. */
-    put_backends(feed, service, port, SELECT_LOCAL_SERVING, frontend);
-    /* A packet is translated only once, and one that still has a cluster IP is then refused. */
-    if (frontend->backends_count == 0)
-        put_single_backend(feed, service->cluster_ip, frontend->port, frontend);
+    return service_port_request(service, service->spec->ports[index].protocol, port).is_by_tenant &&
+           !port_watch_trusts(feed->agent, service->namespace_name);
 }
 
 /* Limits a frontend to the Service's source ranges. This node and its pods count as the node's
@@ -225,7 +235,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
          spec->external_local},
     };
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-        if (places[i].port == 0)
+        if (places[i].port == 0 || (i > 0 && service->over_budget))
             continue;
         struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];
         *frontend = (struct podnet_frontend){.ip = places[i].ip,
@@ -235,14 +245,17 @@ static void put_port(struct service_feed *feed, const struct service *service, s
                                              .held = held,
                                              .sticky = spec->client_affinity,
                                              .sticky_timeout_s = spec->affinity_timeout_s};
+        if (frontend->ip == 0 || frontend->ip == INADDR_LOOPBACK)
+            frontend->is_confined = is_confined(feed, service, port, frontend->port);
         if (spec->restricts_sources)
             put_sources(feed, spec, frontend);
         if (places[i].local || spec->prefers_local)
             put_backends(feed, service, port, SELECT_LOCAL_READY, frontend);
         if (!places[i].local && frontend->backends_count == 0)
             put_backends(feed, service, port, SELECT_READY, frontend);
+        /* Terminating pods serve until the address has moved. */
         if (floats && frontend->ip == service->floating_ip && frontend->backends_count == 0)
-            put_last_resort(feed, service, port, frontend);
+            put_backends(feed, service, port, SELECT_LOCAL_SERVING, frontend);
         /* With externalTrafficPolicy Local and no local backends, still serve the host and its
          * pods. The policy applies only to external clients. */
         frontend->inside_only =
@@ -261,6 +274,7 @@ static void put_loopback(struct service_feed *feed, const struct service *servic
                                            .protocol =
                                                protocol_of(service->spec->ports[i].protocol),
                                            .port = service->balancer_ports[i]};
+        frontend.is_confined = is_confined(feed, service, i, frontend.port);
         put_backends(feed, service, i, SELECT_LOCAL_READY, &frontend);
         if (frontend.port != 0 && frontend.port != service->node_ports[i] &&
             frontend.backends_count > 0 && !frontend.masqueraded)
@@ -303,6 +317,8 @@ static struct podnet_owner *add_owner(struct service_feed *feed, const char *nam
     MEM_GROW(feed->names, feed->owners_count, feed->names_capacity);
     struct podnet_owner *owner = &feed->owners[feed->owners_count];
     *owner = (struct podnet_owner){
+        .namespace_name =
+            (const char *)arena_copy(&feed->arena, namespace_name, strlen(namespace_name)).data,
         .frontends = arena_alloc(&feed->arena, frontends_max + 1, sizeof(owner->frontends[0]))};
     buf_printf(&name, "%s/%s", namespace_name, service_name);
     for (uint64_t i = 0; i < 2; i++) {
@@ -348,6 +364,23 @@ static uint64_t put_node_port(struct service_feed *feed, uint32_t ip, uint16_t p
     return hash64_pair(hash64_pair(hash, (uint64_t)ip << 16 | port), frontend->backends[0].ip);
 }
 
+/* Refuses whatever no other frontend of a floating address takes, which would reach the node's own
+ * ports. A packet is translated only once, and one that then has a cluster IP is refused. */
+static uint64_t put_refusal(struct service_feed *feed, uint32_t ip, struct podnet_owner *owner,
+                            uint64_t hash)
+{
+    const struct number_range range = feed->agent->service_range;
+    if (floating_is_host_address(feed->agent, ip) || model_service_range_contains(range, ip))
+        return hash;
+    struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];
+    *frontend = (struct podnet_frontend){.ip = ip, .protocol = PODNET_ALL_PORTS};
+    put_single_backend(feed,
+                       is_spared(feed, model_api_service_ip(range)) ? model_dns_service_ip(range)
+                                                                    : model_api_service_ip(range),
+                       0, frontend);
+    return hash64_pair(hash, ip);
+}
+
 /* Forwards these addresses to permanent ones of this node. A socket on the floating address itself
  * could no longer send once the address has moved, and a client that waits for its response would
  * hang. Returns a hash of the frontends. */
@@ -359,13 +392,14 @@ static uint64_t put_node_frontends(struct service_feed *feed, const struct servi
     size_t count = 0;
     uint64_t hash = 0;
     const struct floating_address *addresses = services_floating(services, &count);
-    struct podnet_owner *owner = add_owner(feed, "", "floating", 3 * count);
+    struct podnet_owner *owner = add_owner(feed, "", "floating", 4 * count);
     podnet_gateway(agent->podnet, &gateway);
     for (size_t i = 0; i < count; i++) {
+        hash = put_refusal(feed, addresses[i].ip, owner, hash);
         if (addresses[i].api)
             hash = put_node_port(feed, addresses[i].ip, agent->options->api_port,
                                  &agent->local_address, owner, hash);
-        /* A Service that has taken an Ingress port has it on this address too. */
+        /* The proxy does not listen on a port that a Service has. */
         for (size_t j = 0; j < 2 && floating_is_for_proxy(&addresses[i]); j++)
             if (services_at_port(services, MODEL_PROTOCOL_TCP, ports[j]) == NULL)
                 hash = put_node_port(feed, addresses[i].ip, ports[j], &gateway, owner, hash);
@@ -437,16 +471,6 @@ static void find_spared(struct service_feed *feed)
     feed->spared_hash = hash;
 }
 
-static bool is_spared(const struct service_feed *feed, uint32_t ip)
-{
-    if (!model_service_range_contains(feed->spared.range, ip))
-        return false;
-    for (size_t i = 0; i < feed->spared.count; i++)
-        if (feed->spared.ips[i] == ip)
-            return true;
-    return false;
-}
-
 /* Removes the frontends that would take traffic from a node. */
 static void spare_nodes(struct service_feed *feed)
 {
@@ -501,22 +525,39 @@ static void on_retry(uv_timer_t *timer)
     wake(feed);
 }
 
+static void note_port_conflicts(struct service_feed *feed, const struct podnet_owner *owner,
+                                const char *name)
+{
+    buf_auto_t text = BUF_INIT;
+    for (size_t i = 0; i < owner->frontends_count; i++) {
+        const struct podnet_frontend *frontend = &owner->frontends[i];
+        /* A process on 127.0.0.1 leaves the port's other addresses to the Service. */
+        if (frontend->rejected != NULL && frontend->ip != INADDR_LOOPBACK)
+            buf_printf(&text, ", %s port %u of Service %s", frontend->rejected, frontend->port,
+                       name);
+    }
+    (void)(text.size_bytes > 0
+               ? json_object_set_new(feed->conflicts, name, json_string(buf_text(&text)))
+               : json_object_del(feed->conflicts, name));
+}
+
+/* A batch may have only the Services that changed, and the conflicts of the others remain. */
 static void report_port_conflicts(struct service_feed *feed)
 {
     buf_auto_t text = BUF_INIT;
-    bool any = false;
+    const char *name;
+    json_t *conflict;
+    if (feed->begin)
+        (void)json_object_clear(feed->conflicts);
     for (size_t i = 0; i < feed->owners_count; i++)
-        for (size_t j = 0; j < feed->owners[i].frontends_count; j++) {
-            const struct podnet_frontend *frontend = &feed->owners[i].frontends[j];
-            /* A process on 127.0.0.1 leaves the port's other addresses to the Service. */
-            if (!frontend->rejected || frontend->ip == INADDR_LOOPBACK)
-                continue;
-            buf_printf(&text, "%s port %u of Service %s", any ? "," : "a process on this node uses",
-                       (unsigned)frontend->port, feed->names[i]);
-            any = true;
-        }
+        note_port_conflicts(feed, &feed->owners[i], feed->names[i]);
+    json_object_foreach(feed->conflicts, name, conflict)
+    {
+        buf_append_text(&text, json_text(conflict) + (text.size_bytes == 0 ? strlen(", ") : 0));
+    }
     agent_problem(feed->agent, "ServicePortInUse", PROBLEM_WARNING, buf_text(&text));
-    if (!any)
+    if (text.size_bytes == 0 ||
+        (feed->retry_ms == RETRY_MS && uv_is_active((uv_handle_t *)&feed->retry_timer)))
         return;
     (void)uv_timer_start(&feed->retry_timer, on_retry, feed->retry_ms, 0);
     feed->retry_ms = 2 * feed->retry_ms < RETRY_MS ? 2 * feed->retry_ms : RETRY_MS;
@@ -691,6 +732,7 @@ void services_open(struct agent *agent)
 {
     struct service_feed *feed = MEM_NEW(struct service_feed);
     feed->agent = agent;
+    feed->conflicts = json_object();
     feed->retry_ms = RETRY_MS;
     arena_init(&feed->arena, SIZE_MAX);
     loop_timer_init(agent, &feed->timer, feed);
@@ -734,6 +776,7 @@ void services_release(struct agent *agent)
     arena_fini(&feed->arena);
     mem_free(feed->owners);
     mem_free(feed->names);
+    json_decref(feed->conflicts);
     mem_free(feed->spared.ips);
     mem_free(feed);
     agent->network->services = NULL;

@@ -21,6 +21,7 @@
 #include "model/pod/config_refs.h"
 #include "model/pod/identity.h"
 #include "network/podnet.h"
+#include "network/port_watch.h"
 #include "pipelines/step_files.h"
 #include "podspec/devices.h"
 #include "podspec/objects.h"
@@ -369,6 +370,9 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         if (error->code == ERROR_UNAVAILABLE)
             (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
     }
+    /* A pod that only waits would keep the owner of its host port from being scheduled here. */
+    if (podspec != NULL && port_watch_check(agent, &podspec->spec, error) < 0)
+        (void)snprintf(wait->reason, sizeof(wait->reason), "FailedCreatePodSandBox");
     podspec_free(podspec);
     return -1;
 }

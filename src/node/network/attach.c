@@ -205,13 +205,12 @@ static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
 int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *pod,
                   const struct address *wanted, struct address *ret_address, struct error *error)
 {
-    if (podnet_check_ports(pod, error) < 0)
-        return -1;
     pthread_mutex_lock(&podnet->lock);
     /* Install the rules first, because a connection's first packet determines its NAT. */
     if (!podnet->synced && !podnet->unsupported)
         (void)podnet_sync_all(podnet, error);
-    uint32_t offset = choose(podnet, wanted, error);
+    uint32_t offset =
+        podnet_check_ports(podnet, pod, error) == 0 ? choose(podnet, wanted, error) : 0;
     int result = offset != 0 ? attach(podnet, netns_fd, pod, podnet->network + offset, error) : -1;
     if (result < 0 && offset != 0 && podnet_create_gateway(podnet, error) == 0 &&
         /* Retry, because the gateway may have been deleted before its netlink event was read. */

@@ -139,6 +139,9 @@ static bool is_for(const struct podnet *podnet, const struct frontend *frontend,
     if (frontend->protocol != PODNET_ALL_PORTS &&
         (frontend->protocol != IPPROTO_UDP || frontend->port != flow->port))
         return false;
+    /* On a floating address, it only refuses what the other frontends leave. */
+    if (frontend->protocol == PODNET_ALL_PORTS && !podnet_is_in_service_range(podnet, frontend->ip))
+        return false;
     return frontend->ip != 0 ? flow->to == frontend->ip
                              : podnet_is_frontend_address(podnet, flow->to, flow->port) &&
                                    is_local_address(flow->to);

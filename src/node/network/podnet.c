@@ -69,6 +69,7 @@ void podnet_close(struct podnet *podnet)
     mem_free(podnet->attached);
     mem_free(podnet->metadata_tenants);
     mem_free(podnet->published);
+    mem_free(podnet->ports.owners);
     mem_free(podnet->peers);
     podnet_free_frontends(podnet);
     explicit_bzero(podnet->private_key, sizeof(podnet->private_key));

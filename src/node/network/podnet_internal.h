@@ -14,6 +14,7 @@
 #include "network/floating_addresses.h"
 #include "network/path_finder.h"
 #include "network/podnet.h"
+#include "ports/port_table.h"
 
 #define PODNET_ROUTE_TABLE 254 /* The kernel's main routing table. */
 /* The rtm_protocol that marks our routes. It is not assigned in rt_protos. */
@@ -61,12 +62,15 @@ static inline bool podnet_is_connected(const struct podnet_peer *peer)
 struct podnet_published {
     struct podnet_port port;
     uint32_t ip; /* The pod IP, in host byte order. */
+    struct port_owner owner;
+    const char *obstacle; /* Why the port is not forwarded, or NULL. */
 };
 
 /* A frontend that is installed in the kernel. Connections are spread evenly over `buckets`, each of
  * which holds a backend. */
 struct frontend {
     uint8_t owner[16];
+    struct port_owner *port_owner; /* NULL unless it is on the node's own addresses. */
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
@@ -125,6 +129,12 @@ struct podnet {
     size_t endpoints_count;
     struct podnet_published *published;
     size_t published_count, published_capacity;
+    struct port_table ports;
+    uint16_t proxy_ports[2];
+    /* These need no lock. Until `proxy_until_ms`, a socket on the port is the proxy's. */
+    _Atomic uint64_t proxy_until_ms[2];
+    _Atomic bool is_proxy_port_taken[2];
+    bool lacks_listeners;      /* The kernel did not list the host's sockets. */
     struct podnet_peer *peers; /* Other nodes, sorted by `network` and `rank`. */
     size_t peers_count;
     int tunnel_index;    /* The VXLAN device; 0 until it is needed. */
@@ -395,17 +405,21 @@ int podnet_write_metadata_clients(struct podnet *podnet, struct error *error);
 /* Fills the "gossip" set with the addresses and ports of the other agents. */
 void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);
 
+/* ---- host_listeners.c */
+typedef void podnet_listener_visit(struct podnet *podnet, const struct port_owner *listener);
+/* Returns false if the list is incomplete. */
+bool podnet_each_listener(struct podnet *podnet, podnet_listener_visit *visit);
+
 /* ---- host_ports.c */
-/* Check host ports. Fail with ERROR_UNAVAILABLE if a host process listens on a port. */
-int podnet_check_port(const struct podnet_port *port, struct error *error);
-int podnet_check_ports(const struct podnet_pod *pod, struct error *error);
-/* Returns true if a host process uses `port`, so that a frontend on all of the node's addresses
- * would take its traffic. */
-bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port);
-/* The same for one address, in host byte order. */
-bool podnet_is_port_held_at(uint32_t ip, uint8_t protocol, uint16_t port);
-/* Publishes a pod's host ports. A port that is still published for another pod moves to this
- * one. */
+/* Finds out which owners use their ports now. Returns true if a frontend has lost its port. */
+bool podnet_update_ports(struct podnet *podnet);
+/* Like port_table_take(). */
+const char *podnet_take_port(struct podnet *podnet, const struct port_owner *wanted);
+void podnet_name_owner(struct port_owner *owner, const char *namespace_name);
+/* Fails with ERROR_UNAVAILABLE unless the pod can have all of its host ports. */
+int podnet_check_ports(struct podnet *podnet, const struct podnet_pod *pod, struct error *error);
+/* Publishes a pod's host ports. A port that is still published for another pod of the namespace
+ * moves to this one. */
 int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t ip,
                    struct error *error);
 void podnet_unpublish(struct podnet *podnet, uint32_t ip);

@@ -54,6 +54,7 @@ static void free_frontend(struct frontend *frontend)
 {
     mem_free(frontend->buckets);
     mem_free(frontend->sources);
+    mem_free(frontend->port_owner);
 }
 
 void podnet_free_frontends(struct podnet *podnet)
@@ -164,14 +165,18 @@ static void resize(struct podnet *podnet, size_t place, size_t old_count, size_t
     podnet->frontends_count = all;
 }
 
-static bool shadows_host_port(const struct podnet *podnet, const struct podnet_frontend *wanted,
-                              const struct frontend *before)
+/* Asks for a port on the node's addresses. Returns the obstacle, or NULL. */
+static const char *take_frontend_port(struct podnet *podnet, const struct podnet_owner *owner,
+                                      bool is_confined, struct frontend *frontend)
 {
-    if (before != NULL)
-        return false;
-    return wanted->ip == INADDR_LOOPBACK
-               ? podnet_is_port_held_at(wanted->ip, wanted->protocol, wanted->port)
-               : wanted->ip == 0 && podnet_is_port_held(podnet, wanted->protocol, wanted->port);
+    frontend->port_owner = MEM_NEW(struct port_owner);
+    *frontend->port_owner = (struct port_owner){.kind = PORT_SERVICE,
+                                                .ip = frontend->ip,
+                                                .port = frontend->port,
+                                                .protocol = frontend->protocol,
+                                                .is_confined = is_confined};
+    podnet_name_owner(frontend->port_owner, owner->namespace_name);
+    return podnet_take_port(podnet, frontend->port_owner);
 }
 
 /* The old and new frontends of one owner. The struct owns both arrays and the frontends in `old`.
@@ -183,8 +188,8 @@ struct change {
 
 /* Computes a change and queues its deletions. All deletions precede all additions, because an
  * address may move between owners. */
-static struct change begin(const struct podnet *podnet, struct nft *nft,
-                           const struct podnet_owner *owner)
+static struct change begin(struct podnet *podnet, struct nft *nft, const struct podnet_owner *owner,
+                           bool *knows_ports)
 {
     size_t place = index_of(podnet, owner->id);
     struct change change = {.old_count = count_of(podnet, place, owner->id)};
@@ -196,9 +201,18 @@ static struct change begin(const struct podnet *podnet, struct nft *nft,
         struct podnet_frontend *wanted = &owner->frontends[i];
         const struct frontend *before =
             find(change.old, change.old_count, wanted->ip, wanted->protocol, wanted->port);
-        wanted->rejected = shadows_host_port(podnet, wanted, before);
-        if (!wanted->rejected)
-            change.new[change.new_count++] = build_frontend(owner->id, wanted, before);
+        const bool is_on_node = wanted->ip == 0 || wanted->ip == INADDR_LOOPBACK;
+        struct frontend after = build_frontend(owner->id, wanted, before);
+        if (is_on_node && before == NULL && !*knows_ports) {
+            (void)podnet_update_ports(podnet);
+            *knows_ports = true;
+        }
+        wanted->rejected =
+            is_on_node ? take_frontend_port(podnet, owner, wanted->is_confined, &after) : NULL;
+        if (wanted->rejected == NULL)
+            change.new[change.new_count++] = after;
+        else
+            free_frontend(&after);
     }
     for (size_t i = 0; i < change.old_count; i++) {
         const struct frontend *before = &change.old[i];
@@ -365,12 +379,13 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
         MEM_NEW_ARRAY(const struct podnet_owner *, owners_count + 1);
     const size_t count = list_distinct(owners, owners_count, distinct);
     MEM_AUTO struct change *changes = MEM_NEW_ARRAY(struct change, count + 1);
+    bool knows_ports = false;
     int result = 0;
     pthread_mutex_lock(&podnet->lock);
     podnet_name_frontends(podnet, name);
     nft_init(&nft, name);
     for (size_t i = 0; i < count; i++)
-        changes[i] = begin(podnet, &nft, distinct[i]);
+        changes[i] = begin(podnet, &nft, distinct[i], &knows_ports);
     for (size_t i = 0; i < count; i++) {
         finish(podnet, &nft, distinct[i]->id, &changes[i]);
         route_loopback(podnet, &changes[i]);

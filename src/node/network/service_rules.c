@@ -22,7 +22,8 @@
  *       ip daddr 127.0.0.1 jump virtual }
  *   # Floating addresses, while this host holds them. They take precedence over host ports.
  *   chain floating-prerouting { type nat hook prerouting priority dstnat - 1;
- *       ip daddr != 127.0.0.0/8 fib daddr type local jump virtual }
+ *       ip daddr != 127.0.0.0/8 fib daddr type local jump floating }
+ *   chain floating { meta l4proto icmp return; jump virtual; jump all-ports }
  *   chain floating-output { type nat hook output priority -101; the same }
  *   chain postrouting { type nat hook postrouting priority srcnat + 1;   # after pod_rules.c
  *       ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst
@@ -95,6 +96,7 @@ static const struct nft_chain chains[] = {
     {.name = "node"},
     {.name = "inside"},
     {.name = "all-ports"},
+    {.name = "floating"},
     {.name = "refuse"},
     {.name = "prerouting",
      .type = "nat",
@@ -260,6 +262,21 @@ static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *
     put_local_jump(nft, chain, inside_input, "inside");
 }
 
+static void put_floating(struct nft *nft)
+{
+    put_local_jump(nft, "floating-prerouting", NULL, "floating");
+    put_local_jump(nft, "floating-output", NULL, "floating");
+    nft_rule_begin(nft, "floating");
+    nft_match_protocol(nft, IPPROTO_ICMP);
+    nft_verdict(nft, NFT_RETURN, NULL);
+    nft_rule_end(nft);
+    for (size_t i = 0; i < 2; i++) {
+        nft_rule_begin(nft, "floating");
+        nft_verdict(nft, NFT_JUMP, i == 0 ? "virtual" : "all-ports");
+        nft_rule_end(nft);
+    }
+}
+
 static void put_masquerade(const struct podnet *podnet, struct nft *nft, bool node)
 {
     const uint32_t any = 0;
@@ -313,8 +330,7 @@ static void put_rules(const struct podnet *podnet, struct nft *nft, enum queue_r
     nft_match_address(nft, NFT_DESTINATION, INADDR_LOOPBACK, 32, true);
     nft_verdict(nft, NFT_JUMP, "virtual");
     nft_rule_end(nft);
-    put_local_jump(nft, "floating-prerouting", NULL, "virtual");
-    put_local_jump(nft, "floating-output", NULL, "virtual");
+    put_floating(nft);
     put_masquerade(podnet, nft, false);
     put_masquerade(podnet, nft, true);
     put_all_ports(podnet, nft);

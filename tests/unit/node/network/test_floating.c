@@ -1,5 +1,6 @@
 /* Tests floating addresses against the kernel: their lifetime, their rules and ARP. */
 #include <check.h>
+#include <errno.h>
 #include <net/if.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -128,6 +129,38 @@ START_TEST(a_frontend_applies_only_on_the_holder_and_precedes_host_ports)
 }
 END_TEST
 
+START_TEST(a_floating_address_exposes_only_its_own_frontends)
+{
+    static const struct podnet_port port = {.host = {.port = 8080}, .pod_port = 80, .protocol = 6};
+    const struct address floating = {.ip = {[10] = 0xff, 0xff, 192, 0, 2, 10}};
+    struct address pod_address;
+    int pod = netns_new(), client = netns_new();
+    ck_assert_int_eq(podnet_sync(podnet, &error), 0);
+    netns_attach(podnet, client, 2, NULL, 0, &pod_address);
+    netns_attach(podnet, pod, 1, &port, 1, &pod_address);
+    (void)netns_listen(pod, &pod_address, SOCK_STREAM, 80);
+    const struct podnet_backend backend = {load_be32(pod_address.ip + 12), 80},
+                                nowhere = {0x0a600001, 0};
+    struct podnet_frontend frontends[] = {
+        {.ip = FLOATING_IP, .protocol = 6, .port = 80, .backends = &backend, .backends_count = 1},
+        {.protocol = 6, .port = 30080, .backends = &backend, .backends_count = 1},
+        {.ip = nowhere.ip, .protocol = 6, .port = 443, .backends = &backend, .backends_count = 1},
+        {.ip = FLOATING_IP,
+         .protocol = PODNET_ALL_PORTS,
+         .backends = &nowhere,
+         .backends_count = 1}};
+    const struct podnet_owner owner = {.frontends = frontends, .frontends_count = 4};
+    ck_assert_int_eq(podnet_set_frontends(podnet, &owner, 1, &error), 0);
+    ck_assert_int_eq(podnet_sync_frontends(podnet, &error), 0);
+    ck_assert_int_eq(podnet_hold_address(podnet, lan, FLOATING_IP, LONG_S, &error), 0);
+    ck_assert(netns_is_unreachable(-1, &floating, 8080)); /* The holder itself gets no reset. */
+    ck_assert_int_eq(netns_connect(client, &floating, 80), 0);
+    ck_assert_int_eq(netns_connect(client, &floating, 443), ECONNREFUSED);
+    ck_assert_int_eq(netns_connect(client, &floating, 8080), ECONNREFUSED);
+    ck_assert_int_eq(netns_connect(client, &floating, 30080), ECONNREFUSED);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/floating");
@@ -139,6 +172,7 @@ int main(void)
     tcase_add_test(tcase, a_floating_address_is_never_the_hosts_own);
     tcase_add_test(tcase, the_holder_responds_to_a_probe);
     tcase_add_test(tcase, a_frontend_applies_only_on_the_holder_and_precedes_host_ports);
+    tcase_add_test(tcase, a_floating_address_exposes_only_its_own_frontends);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -12,6 +12,7 @@
 
 #include "netns.h"
 #include "network/metadata.h"
+#include "network/ports.h"
 
 struct fixture {
     int world, node, pod, other;
@@ -286,11 +287,54 @@ START_TEST(the_node_keeps_its_own_ports)
         int own = netns_listen(fixture.node, &fixture.node_address, types[i], 7600);
         ck_assert_int_eq(
             podnet_attach(fixture.network, netns_new(), &thief, &any, &ignored, &error), -1);
-        ck_assert_str_eq(error.message, "hostPort 7600 is in use by a process on the node");
+        ck_assert_str_eq(error.message, "hostPort 7600 is in use: a process on this node uses it");
         close(own);
         ck_assert_int_eq(
             podnet_attach(fixture.network, netns_new(), &thief, &any, &ignored, &error), 0);
     }
+    tear_down(&fixture);
+}
+END_TEST
+
+static int listen_on_ipv6(int type, uint16_t port, int is_only)
+{
+    const struct sockaddr_in6 at = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
+    int fd = socket(AF_INET6, type, 0);
+    ck_assert_int_eq(setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &is_only, sizeof(is_only)), 0);
+    ck_assert_int_eq(bind(fd, (const struct sockaddr *)&at, sizeof(at)), 0);
+    ck_assert(type == SOCK_DGRAM || listen(fd, 4) == 0);
+    return fd;
+}
+
+START_TEST(a_late_host_process_gets_its_port_and_keeps_it_while_it_restarts)
+{
+    const int type = _i % 2 == 0 ? SOCK_STREAM : SOCK_DGRAM;
+    const struct podnet_port port = {
+        .host = {.port = 22}, .pod_port = 80, .protocol = _i % 2 == 0 ? IPPROTO_TCP : IPPROTO_UDP};
+    const struct podnet_pod pod = {
+        .id = "a", .namespace_name = "shop", .is_confined = true, .ports = &port, .ports_count = 1};
+    struct podnet_ports_review review = {.has_lost_frontends = false};
+    struct address any = {.port = 0}, address;
+    struct fixture fixture;
+    set_up(&fixture, NULL, 0);
+    int netns = netns_new(), server = listen_on_ipv6(type, 22, true);
+    ck_assert_int_eq(podnet_attach(fixture.network, netns, &pod, &any, &address, &ERROR_INIT), 0);
+    (void)netns_listen(netns, &address, type, 80);
+    ck_assert(type == SOCK_DGRAM || netns_connect(fixture.world, &fixture.node_address, 22) == 0);
+    close(server);
+    server = _i < 2 ? netns_listen(fixture.node, &fixture.node_address, type, 22)
+                    : listen_on_ipv6(type, 22, false);
+    podnet_review_ports(fixture.network, &review);
+    close(server);
+    podnet_review_ports(fixture.network, &review);
+    ck_assert_ptr_nonnull(
+        strstr(buf_text(&review.conflict), "a process on this node used port 22"));
+    ck_assert_int_eq(netns_connect(fixture.world, &fixture.node_address, 22), ECONNREFUSED);
+    podnet_release(fixture.network, &address);
+    ck_assert_int_eq(podnet_attach(fixture.network, netns_new(), &pod, &any, &address, &ERROR_INIT),
+                     -1);
+    buf_fini(&review.conflict);
+    buf_fini(&review.saved);
     tear_down(&fixture);
 }
 END_TEST
@@ -377,6 +421,8 @@ int main(void)
     tcase_add_test(tcase, a_host_port_forwards_to_the_pod);
     tcase_add_test(tcase, a_host_port_on_one_address);
     tcase_add_test(tcase, the_node_keeps_its_own_ports);
+    tcase_add_loop_test(tcase, a_late_host_process_gets_its_port_and_keeps_it_while_it_restarts, 0,
+                        4);
     tcase_add_test(tcase, a_firewall_that_drops_is_noticed);
     tcase_add_test(tcase, udp_clients_follow_the_port);
     tcase_add_test(tcase, the_host_ignores_router_advertisements_from_pods);

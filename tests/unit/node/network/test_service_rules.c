@@ -168,7 +168,7 @@ START_TEST(session_affinity_expires)
     enum { PORTS_COUNT = 24 };
     struct fixture fixture;
     struct podnet_frontend frontends[PORTS_COUNT];
-    struct podnet_owner owner = {{1}, frontends, PORTS_COUNT};
+    struct podnet_owner owner = {.id = {1}, .frontends = frontends, .frontends_count = PORTS_COUNT};
     struct error error = ERROR_INIT;
     int before[PORTS_COUNT], moved_count = 0;
     set_up(&fixture, SOCK_STREAM);

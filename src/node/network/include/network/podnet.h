@@ -101,13 +101,15 @@ struct podnet_port {
 struct podnet_pod {
     const char *id;
     uint64_t tenant; /* Identifies its namespace (base/share.h). */
+    const char *namespace_name;
+    bool is_confined; /* It takes no port from another owner, even an idle one. */
     const struct podnet_port *ports;
     size_t ports_count;
 };
 
 /* Sets up `lo` and `eth0` in the pod's network namespace and publishes its host ports. Picks any
  * free IP if `wanted` is unset. Fails with ERROR_LIMIT (subnet full), ERROR_EXISTS (`wanted` is
- * taken) or ERROR_UNAVAILABLE (a host process listens on one of the ports). */
+ * taken) or ERROR_UNAVAILABLE (one of the ports has another owner). */
 int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *pod,
                   const struct address *wanted, struct address *ret_address, struct error *error);
 /* Registers a pod that a previous agent attached. Call before podnet_sync() and podnet_attach(). */
@@ -170,7 +172,7 @@ struct podnet_backend {
 };
 /* As the protocol of a frontend in the Service range: it takes whatever else this host and its pods
  * send to the address, and keeps the port. Its own port and those of its backends must be 0, and it
- * must not be sticky. */
+ * must not be sticky. On another address, it takes anyone's packets except ICMP. */
 #define PODNET_ALL_PORTS 0
 /* The clients in a subnet, in host byte order. With a `prefix_bits` of 0: this host's pods. */
 struct podnet_source {
@@ -202,8 +204,9 @@ struct podnet_frontend {
     bool restricted;
     const struct podnet_source *sources;
     size_t sources_count;
-    bool held;     /* New connections wait in the hold queue (network/holding.h). */
-    bool rejected; /* Output: a host process already listens on this port. */
+    bool held;            /* New connections wait in the hold queue (network/holding.h). */
+    bool is_confined;     /* As in `struct podnet_pod`. */
+    const char *rejected; /* Output: NULL, or who has the port, as in "Shoal uses". */
 };
 /* A group of frontends that are updated together, such as those of one Service. */
 struct podnet_owner {
@@ -211,6 +214,7 @@ struct podnet_owner {
     /* Replaces the owner's previous frontends. At most one frontend per port. */
     struct podnet_frontend *frontends;
     size_t frontends_count;
+    const char *namespace_name;
 };
 /* Replaces the frontends of all `owners` atomically. The result must not give two owners the same
  * address and port. Existing connections continue, and UDP clients of a removed backend get a new

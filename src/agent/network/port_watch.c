@@ -1,0 +1,210 @@
+#include "port_watch.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "model/decode/pod.h"
+#include "model/encoding/json_slice.h"
+#include "network/ports.h"
+#include "network_internal.h"
+#include "os/file.h"
+#include "pool/pool.h"
+#include "state/problems.h"
+
+/* The kernel sends no event when a process starts to listen. */
+#define PORTS_REVIEW_MS      2000
+#define PORTS_FILE_BYTES_MAX (8 << 20)
+#define NAMESPACES_PREFIX    "namespaces//"
+
+struct port_watch {
+    struct agent *agent;
+    uv_timer_t timer;
+    void (*on_lost_frontends)(struct agent *agent);
+    void (*on_proxy_ports)(struct agent *agent);
+    bool is_proxy_port_taken[2];
+    pthread_mutex_t lock;
+    json_t *trusted; /* Namespaces, as keys. Needs `lock`. */
+    /* These belong to the worker while it runs. */
+    struct buf path;
+    struct podnet_ports_review review;
+};
+
+bool port_watch_trusts(const struct agent *agent, const char *namespace_name)
+{
+    struct port_watch *watch = agent->network->ports;
+    if (watch == NULL)
+        return false;
+    pthread_mutex_lock(&watch->lock);
+    const bool is_trusted = json_object_get(watch->trusted, namespace_name) != NULL;
+    pthread_mutex_unlock(&watch->lock);
+    return is_trusted;
+}
+
+static bool shows_trust(struct bytes body)
+{
+    const struct bytes labels = slice_member(slice_from_member(body, "metadata"), "labels");
+    return bytes_equal_string(slice_member(labels, "pod-security.kubernetes.io/enforce"),
+                              "\"privileged\"") ||
+           bytes_equal_string(slice_annotation(body, "shoal.dev/used-by"), "\"administrators\"");
+}
+
+void port_watch_changed(struct agent *agent, const char *key)
+{
+    struct port_watch *watch = agent->network->ports;
+    struct core_object object;
+    if (watch == NULL || !string_has_prefix(key, NAMESPACES_PREFIX))
+        return;
+    const char *name = key + strlen(NAMESPACES_PREFIX);
+    const bool is_trusted = core_object(agent->core, key, &object) && shows_trust(object.body);
+    pthread_mutex_lock(&watch->lock);
+    (void)(is_trusted ? json_object_set_new(watch->trusted, name, json_true())
+                      : json_object_del(watch->trusted, name));
+    pthread_mutex_unlock(&watch->lock);
+}
+
+int port_watch_check(struct agent *agent, const struct model_pod *spec, struct error *error)
+{
+    static const uint8_t protocols[] = {[MODEL_PROTOCOL_TCP] = IPPROTO_TCP,
+                                        [MODEL_PROTOCOL_UDP] = IPPROTO_UDP,
+                                        [MODEL_PROTOCOL_SCTP] = IPPROTO_SCTP};
+    if (agent->network->ports == NULL || spec->host_network ||
+        port_watch_trusts(agent, spec->namespace_name))
+        return 0;
+    for (size_t i = 0; i < spec->containers_count; i++)
+        for (size_t j = 0; j < spec->containers[i].ports_count; j++) {
+            const struct model_port *declared = &spec->containers[i].ports[j];
+            struct podnet_port port = {.protocol = protocols[declared->protocol]};
+            const struct podnet_pod pod = {.namespace_name = spec->namespace_name,
+                                           .is_confined = true,
+                                           .ports = &port,
+                                           .ports_count = 1};
+            if (declared->host_port == 0)
+                continue;
+            (void)address_parse(declared->host_ip, 0, &port.host, &ERROR_INIT);
+            port.host.port = declared->host_port;
+            if (podnet_check_owners(agent->podnet, &pod, error) < 0)
+                return -1;
+        }
+    return 0;
+}
+
+static bool note_trust(void *context, const struct core_object *object)
+{
+    port_watch_changed(context, object->key);
+    return true;
+}
+
+/* Canonical JSON has one spelling of the key. */
+static bool note_declared_ports(void *context, const struct core_object *object)
+{
+    static const char key[] = "\"hostPort\":";
+    struct podnet_declared *declared = context;
+    const char *at = (const char *)object->body.data, *end = at + object->body.size_bytes;
+    while ((at = memmem(at, (size_t)(end - at), key, strlen(key))) != NULL) {
+        uint16_t port = 0;
+        for (at += strlen(key); at < end && *at >= '0' && *at <= '9'; at++)
+            port = (uint16_t)(port * 10 + *at - '0');
+        declared->ports[port / 8] |= (uint8_t)(1u << port % 8);
+    }
+    return true;
+}
+
+/* After a failure to save the table, the next review tries again. */
+static void review_ports(void *context)
+{
+    struct port_watch *watch = context;
+    struct buf *saved = &watch->review.saved;
+    buf_auto_t new_path = BUF_INIT;
+    podnet_review_ports(watch->agent->podnet, &watch->review);
+    if (saved->size_bytes == 0)
+        return;
+    buf_printf(&new_path, "%s.new", buf_text(&watch->path));
+    fd_auto_t fd = open(buf_text(&new_path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd >= 0 && fd_write_all(fd, saved->data, saved->size_bytes) == 0 && fsync(fd) == 0 &&
+        rename(buf_text(&new_path), buf_text(&watch->path)) == 0)
+        buf_clear(saved);
+}
+
+static void on_ports_due(uv_timer_t *timer);
+
+static void on_ports_reviewed(void *context)
+{
+    struct port_watch *watch = context;
+    if (uv_is_closing((uv_handle_t *)&watch->timer))
+        return;
+    agent_problem(watch->agent, "HostPortInUse", PROBLEM_WARNING,
+                  buf_text(&watch->review.conflict));
+    if (watch->review.has_lost_frontends)
+        watch->on_lost_frontends(watch->agent);
+    for (size_t i = 0; i < 2; i++)
+        if (watch->is_proxy_port_taken[i] != podnet_is_proxy_port_taken(watch->agent->podnet, i)) {
+            watch->is_proxy_port_taken[i] = !watch->is_proxy_port_taken[i];
+            watch->on_proxy_ports(watch->agent);
+        }
+    (void)uv_timer_start(&watch->timer, on_ports_due, PORTS_REVIEW_MS, 0);
+}
+
+static void on_ports_due(uv_timer_t *timer)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct port_watch *watch = timer->data;
+    struct podnet_declared *declared = &watch->review.declared;
+    memset(declared->ports, 0, sizeof(declared->ports));
+    for (enum model_kind kind = 0;
+         kind < MODEL_NAMED_KINDS_COUNT && declared->namespace_name[0] != '\0'; kind++) {
+        const struct model_kind_info *info = model_kind_info(kind);
+        if (info->pod_keys != NULL || info->jobs != NULL)
+            core_each_object(watch->agent->core,
+                             model_key_prefix(info, declared->namespace_name, prefix),
+                             note_declared_ports, declared);
+    }
+    pool_submit(watch->agent->loop, POOL_NETWORK, review_ports, on_ports_reviewed, watch);
+}
+
+void port_watch_open(struct agent *agent, void (*on_lost_frontends)(struct agent *agent),
+                     void (*on_proxy_ports)(struct agent *agent))
+{
+    buf_auto_t saved = BUF_INIT;
+    struct error error = ERROR_INIT;
+    if (agent->podnet == NULL)
+        return;
+    struct port_watch *watch = agent->network->ports = MEM_NEW(struct port_watch);
+    *watch = (struct port_watch){.agent = agent,
+                                 .on_lost_frontends = on_lost_frontends,
+                                 .on_proxy_ports = on_proxy_ports,
+                                 .lock = PTHREAD_MUTEX_INITIALIZER,
+                                 .trusted = json_object()};
+    core_each_object(agent->core, NAMESPACES_PREFIX, note_trust, agent);
+    buf_printf(&watch->path, "%s/ports", agent->options->data_dir);
+    if (file_read_optional(buf_text(&watch->path), PORTS_FILE_BYTES_MAX, &saved, &error) < 0)
+        agent_warn("the previous owners of this node's ports are unknown: %s", error.message);
+    podnet_load_ports(agent->podnet, buf_text(&saved),
+                      (uint16_t[]){agent->options->http_port, agent->options->https_port});
+    loop_timer_init(agent, &watch->timer, watch);
+    (void)uv_timer_start(&watch->timer, on_ports_due, PORTS_REVIEW_MS, 0);
+}
+
+void port_watch_close(struct agent *agent)
+{
+    if (agent->network->ports != NULL)
+        uv_close((uv_handle_t *)&agent->network->ports->timer, NULL);
+}
+
+void port_watch_free(struct agent *agent)
+{
+    struct port_watch *watch = agent->network->ports;
+    if (watch == NULL)
+        return;
+    json_decref(watch->trusted);
+    buf_fini(&watch->path);
+    buf_fini(&watch->review.conflict);
+    buf_fini(&watch->review.saved);
+    mem_free(watch);
+    agent->network->ports = NULL;
+}
