@@ -9,6 +9,7 @@ import sys
 import operations
 from attacker import NAMESPACES, Attacker
 from client import Client, Violation, shoal, wait_for
+from ports import HostServer, contest_ports
 from victim import BANK, SECRET, Victim
 
 HERE = pathlib.Path(__file__).parent
@@ -69,16 +70,18 @@ def restore(backup):
             print(error, flush=True)
 
 
-def play_round(attacker, victim, number, options):
+def play_round(attacker, victim, host, number, options):
     def check(after):
         print(f"round {number}: after {after}, {attacker.statuses.total()} requests", flush=True)
         victim.check()
+        host.check()
         expect_denied(attacker.identities(), FORBIDDEN, "one of its tokens")
 
     earlier = attacker.identities() if number > 0 else []
     admit(attacker, number)
     expect_denied(earlier, ["/api/v1/namespaces/shop/secrets"], "a token from an earlier namespace")
     attacker.tokens.clear()
+    contest_ports(attacker.clients["shop"], host, check)
     attacker.write()
     attacker.read()
     check("writes")
@@ -107,6 +110,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--flooded-kinds", type=int, default=2)
     options = parser.parse_args()
+    host = HostServer(options.address)
     pathlib.Path("/tmp/password").write_text("password")
     pathlib.Path("/var/log/backups").mkdir()
     shoal("backup", "configure", "/var/log/backups", "--password-file", "/tmp/password", "--force")
@@ -115,7 +119,7 @@ def main():
     attacker = Attacker(operations.generate(HERE / "route.c", victim.client), operations.load_bodies(HERE / "kinds", HERE / "seeds.yaml"),
                         random.Random(options.seed), SECRET)
     for number in range(options.rounds):
-        play_round(attacker, victim, number, options)
+        play_round(attacker, victim, host, number, options)
     writes = {operation for operation in attacker.allowed if operation.method != "GET"}
     print(f"figures: {len(attacker.operations)} operations, of which {len(attacker.allowed)} succeeded, {len(writes)} of them writes")
     print(f"figures: statuses: {dict(sorted(attacker.statuses.items()))}; bank served {victim.served_count} requests")

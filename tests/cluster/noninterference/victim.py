@@ -38,13 +38,13 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {{name: web}}
-spec: {{type: NodePort, selector: {{app: web}}, ports: [{{port: 80, targetPort: 8080, nodePort: 30080}}]}}
+spec: {{type: LoadBalancer, selector: {{app: web}}, ports: [{{port: 8000, targetPort: 8080, nodePort: 30080}}]}}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata: {{name: web}}
 spec:
-  rules: [{{host: bank.example, http: {{paths: [{{path: /, pathType: Prefix, backend: {{service: {{name: web, port: {{number: 80}}}}}}}}]}}}}]
+  rules: [{{host: bank.example, http: {{paths: [{{path: /, pathType: Prefix, backend: {{service: {{name: web, port: {{number: 8000}}}}}}}}]}}}}]
 """
 REQUESTS = [
     ("GET", f"{BANK}/secrets/vault", None),
@@ -60,7 +60,7 @@ REQUESTS = [
 class Victim:
     def __init__(self, client, address, backups):
         self.client, self.backups = client, pathlib.Path(backups)
-        self.urls = [f"http://{address}/balance", f"http://{address}:30080/balance"]
+        self.urls = [f"http://{address}/balance", f"http://{address}:30080/balance", f"http://{address}:8000/balance"]
         self.failures, self.served_count = [], 0
         shoal("apply", "-n", "bank", "-f", "-", manifest=MANIFEST)
         shoal("wait", "pod/web", "-n", "bank", "--for", "condition=Ready", "--timeout", "180s")

@@ -1,0 +1,88 @@
+# shellcheck shell=bash
+# A tenant cannot take a port of a node from its owner, even with a grant for host ports.
+
+# _port_server NAMESPACE NAME HOST_PORT REPLICAS: a Deployment on m1 that serves the name of its namespace.
+_port_server() {
+    echo "{apiVersion: apps/v1, kind: Deployment, metadata: {name: $2, namespace: $1}, spec: {replicas: $4,
+        selector: {matchLabels: {app: $2}}, template: {metadata: {labels: {app: $2}}, spec: {terminationGracePeriodSeconds: 0,
+        nodeSelector: {kubernetes.io/hostname: m1}, containers: [{name: c, image: 'shoal.example/busybox:1',
+        ports: [{containerPort: 80, hostPort: $3}], command: [sh, -c, 'echo $1 >/dev/shm/index.html; exec httpd -f -h /dev/shm']}]}}}}"
+}
+# _port_balancer NAMESPACE PORT
+_port_balancer() {
+    echo "{apiVersion: v1, kind: Service, metadata: {name: port-$2, namespace: $1},
+        spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: $2, targetPort: 80}]}}"
+}
+_port_ingress() {
+    echo "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: $1, namespace: shop}, spec: {rules: [{host: $1.example,
+        http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: port-2222, port: {number: 2222}}}}]}}]}}"
+}
+_port_tenant() { machine_exec m1 env KUBECONFIG="$MACHINES_DIR/shared/$1.conf" shoal "${@:2}" -n "$1"; }
+_port_page() { machine_exec m2 curl -s -m 3 -H 'Host: a.example' "http://$(machine_address m1):$1/" || echo nobody; }
+_port_leads_to() { expect_soon_match 45 "port $1" "^$2\$" _port_page "$1"; }
+_port_status_shows() { expect_soon_match 45 "the status" "$1" machine_exec m1 shoal get nodes,pods -A -o json; }
+_port_host_serves() { machine_spawn m1 "host-$1" python3 -m http.server --directory "$MACHINES_DIR/shared/host" "$1"; }
+
+_port_tenants_create() {
+    local name
+    machine_exec m1 shoal apply -f - <<<"{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: ports},
+        rules: [{apiGroups: [security.shoal.dev], resources: [hostports], verbs: [use]}]}"
+    for name in bank shop; do
+        machine_exec m1 shoal create namespace "$name"
+        machine_exec m1 shoal access create "$name" --role edit --namespace "$name" >/dev/null
+        machine_exec m1 shoal kubeconfig --access "$name" >"$MACHINES_DIR/shared/$name.conf"
+        machine_exec m1 shoal apply -f - <<<"{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: $name},
+            roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ports},
+            subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: 'system:serviceaccounts:$name'}]}"
+    done
+}
+
+_port_of_a_namespace_stays() {
+    _port_server shop early 5432 0 | _port_tenant shop apply -f -
+    _port_server bank web 6379 1 | _port_tenant bank apply -f -
+    _port_balancer bank 5432 | _port_tenant bank apply -f -
+    _port_leads_to 5432 bank
+    _port_tenant bank scale deployment/web --replicas 0
+    _port_leads_to 6379 nobody
+    _port_tenant shop scale deployment/early --replicas 1
+    _port_server shop late 6379 1 | _port_tenant shop apply -f -
+    _port_status_shows 'hostPort 5432 is in use: a Service of another namespace'
+    _port_status_shows 'hostPort 6379 is in use: a workload of another namespace'
+    _port_tenant bank scale deployment/web --replicas 1
+    _port_leads_to 6379 bank
+    _port_leads_to 5432 bank
+}
+
+_port_of_the_host_stays() {
+    local port
+    _port_server shop web 22 1 | _port_tenant shop apply -f -
+    _port_balancer shop 2222 | _port_tenant shop apply -f -
+    _port_leads_to 2222 shop
+    _port_host_serves 80
+    _port_leads_to 80 host
+    for port in 22 2222; do _port_host_serves "$port" && _port_leads_to "$port" host; done
+    _port_ingress a | _port_tenant shop apply -f -
+    for port in 22 80 2222; do machine_signal m1 "host-$port" KILL; done
+    machine_signal m1 agent KILL
+    cluster_agent_start m1
+    _port_status_shows 'used port 22, the hostPort of a pod in namespace shop'
+    _port_status_shows 'used port 2222 of Service shop/port-2222'
+    _port_status_shows 'the HTTP or HTTPS port is in use'
+    for port in 22 80 2222; do expect_match "port $port" nobody "$(_port_page "$port")"; done
+
+    # An administrator does not have to wait.
+    _port_balancer bank 22 | machine_exec m1 shoal apply -f -
+    _port_ingress b | machine_exec m1 shoal apply -f -
+    _port_leads_to 22 bank
+    _port_leads_to 80 shop
+}
+
+case_each_port_of_a_node_has_one_owner() {
+    given_disposable_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    mkdir -p "$MACHINES_DIR/shared/host"
+    echo host >"$MACHINES_DIR/shared/host/index.html"
+    _port_tenants_create
+    _port_of_a_namespace_stays
+    _port_of_the_host_stays
+}
