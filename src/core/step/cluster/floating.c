@@ -340,17 +340,9 @@ static bool find_duplicate(void *context, const struct service *service)
 
 static bool move_gateway(void *context, const char *text)
 {
-    struct reallocation *reallocation = context;
-    struct model_object *object = &reallocation->object;
-    struct core_object stored;
     struct model_key key;
-    const uint32_t ip = model_key_parse(text, &key) ? choose_another(reallocation, &key) : 0;
-    if (ip == 0 || !core_object(reallocation->core, text, &stored))
-        return true;
-    json_auto_t *json = model_body_parse(stored.body);
-    model_service_set_floating_ip(json, ip);
-    object->canonical = model_dump_generated(json, &object->size_bytes);
-    return false;
+    const uint32_t ip = model_key_parse(text, &key) ? choose_another(context, &key) : 0;
+    return ip == 0 || !load_with_address(context, ip);
 }
 
 void floating_reallocate(struct core *core)
