@@ -425,7 +425,11 @@ START_TEST(a_service_that_lost_its_node_port_can_be_changed)
     rig_turn(&rig, 10);
     again("POST", SERVICES, SERVICE("b", "\"type\":\"NodePort\","), 201);
     patch(SERVICES "/b", MERGE, "{\"spec\":{\"ports\":[{\"port\":443,\"nodePort\":30080}]}}", 200);
-    patch(SERVICES "/older", MERGE, "{\"spec\":{\"ports\":[{\"port\":30080}]}}", 200);
+    /* An earlier request for the port arrives from another node. */
+    rig_store(&rig, "services/default/older",
+              "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"older\","
+              "\"namespace\":\"default\"},\"spec\":{\"ports\":[{\"port\":30080}],"
+              "\"type\":\"LoadBalancer\"}}");
     patch(SERVICES "/b", MERGE, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200);
     ck_assert_int_ne(
         field_number(json_array_get(field_at(response.json, "spec.ports"), 0), "nodePort", 30080),
