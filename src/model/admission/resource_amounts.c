@@ -34,7 +34,11 @@ bool model_container_amount(const json_t *container, const char *list, const cha
     if (amount == NULL && strcmp(list, "requests") == 0)
         amount = json_object_get(json_object_get(resources, "limits"), resource);
     *ret_milli = model_quota_milli(amount);
-    return amount != NULL;
+    /* A node enforces no limit of 0, except for devices and huge pages. */
+    const bool is_unlimited = *ret_milli == 0 && strcmp(list, "limits") == 0 &&
+                              (strcmp(resource, "cpu") == 0 || strcmp(resource, "memory") == 0 ||
+                               strcmp(resource, "ephemeral-storage") == 0);
+    return amount != NULL && !is_unlimited;
 }
 
 /* Adds with saturation. Each quantity is below 2^63. */

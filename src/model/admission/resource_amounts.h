@@ -12,7 +12,7 @@
 #include "model/units/quantity.h"
 
 /* Reads a container's amount from `list` ("requests" or "limits"). A missing request defaults to
- * the limit. Returns false if the amount is unset. */
+ * the limit. Returns false if the amount is unset, as a limit of 0 is. */
 bool model_container_amount(const json_t *container, const char *list, const char *resource,
                             uint64_t *ret_milli);
 /* Returns the sum over a pod's containers, or the largest init container's amount if that is

@@ -287,6 +287,22 @@ START_TEST(a_quota_counts_huge_pages_in_bytes)
 }
 END_TEST
 
+START_TEST(a_limit_of_zero_is_no_limit)
+{
+    if (_i == 0)
+        again("POST", QUOTAS, QUOTA("\"hard\":{\"limits.memory\":\"1Gi\"}"), 201);
+    else
+        again("POST", RANGES, RANGE("{\"type\":\"Pod\",\"max\":{\"memory\":\"1Gi\"}}"), 201);
+    again("POST", PODS, POD("zero", "\"limits\":{\"memory\":\"0\"}"), 403);
+    again("POST", PODS,
+          "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"resources\":{\"limits\":{\"memory\":\"0\"}},"
+          "\"containers\":[{\"name\":\"c\",\"image\":\"web:1\"}]}}",
+          403);
+    expect_text(_i == 0 ? "must specify limits.memory" : "no limit is set");
+    again("POST", PODS, POD("good", "\"limits\":{\"cpu\":\"0\",\"memory\":\"1Gi\"}"), 201);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/quotas");
@@ -305,6 +321,7 @@ int main(void)
     tcase_add_test(c, a_namespace_cannot_use_up_the_node_ports);
     tcase_add_test(c, an_oversized_namespace_accepts_only_deletions);
     tcase_add_test(c, a_quota_counts_huge_pages_in_bytes);
+    tcase_add_loop_test(c, a_limit_of_zero_is_no_limit, 0, 2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
