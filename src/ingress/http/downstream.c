@@ -242,6 +242,16 @@ static bool begins_h2(const struct downstream *client)
            memcmp(client->input.data, H2_PREFACE, size_bytes) == 0;
 }
 
+/* Returns true if the route exposes only some paths of its pods, and they could read the target as
+ * another one. */
+static bool may_leave_route(const struct route *route, struct bytes target)
+{
+    buf_auto_t folded = BUF_INIT;
+    const struct target *options = route->target;
+    return (strlen(route->path) > 1 || options->replacement != NULL) &&
+           !routes_fold(target, &folded);
+}
+
 /* Responds to the request or forwards it. `head` is at the start of `input`. */
 static void route_request(struct downstream *client, const struct http1_head *head)
 {
@@ -276,6 +286,8 @@ static void route_request(struct downstream *client, const struct http1_head *he
         downstream_respond(client, 431, "The request is too large for the routes of this host.");
     else if (is_evasive)
         downstream_respond(client, 400, "The path could be read as one that has access rules.");
+    else if (route != NULL && may_leave_route(route, target))
+        downstream_respond(client, 400, "The path could be read as one outside its route.");
     else if (route != NULL)
         follow_route(client, route, head, &from, target);
     else

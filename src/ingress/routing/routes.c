@@ -296,6 +296,10 @@ struct bytes routes_normalize(struct bytes target, struct buf *space)
 
 /* ---- Paths that servers read differently */
 
+/* What a path may contain unescaped: the characters of RFC 3986 3.3, and those that common clients
+ * fail to escape. */
+#define PATH_PUNCTUATION "/%!$&'()*+,;=:@[]{}|^\\"
+
 /* Returns the byte at `*at` as a lenient server reads it, and advances `*at` past it. */
 static uint8_t take_folded(struct bytes path, size_t *at)
 {
@@ -303,6 +307,12 @@ static uint8_t take_folded(struct bytes path, size_t *at)
     uint8_t byte = escaped >= 0 ? (uint8_t)escaped : path.data[*at];
     *at += escaped >= 0 ? 3 : 1;
     return byte == '\\' ? '/' : byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
+}
+
+/* Returns true for what some servers trim: white space in ASCII, Latin-1 or its UTF-8 form. */
+static bool is_trimmed(uint8_t byte)
+{
+    return byte <= ' ' || byte == 0x85 || byte == 0xa0 || byte == 0xc2;
 }
 
 bool routes_fold(struct bytes target, struct buf *folded)
@@ -314,13 +324,13 @@ bool routes_fold(struct bytes target, struct buf *folded)
         bool is_end = at == path.size_bytes;
         uint8_t literal = is_end ? '/' : path.data[at];
         uint8_t byte = is_end ? '/' : take_folded(path, &at);
-        in_parameters = byte == ';' || (in_parameters && byte != '/');
+        in_parameters = byte == ';' || byte == '?' || byte == '#' || (in_parameters && byte != '/');
         in_literal_parameters = literal == ';' || (in_literal_parameters && literal != '/');
-        /* Only some servers stop at a NUL or "#". Tomcat removes parameters before it decodes. */
-        is_unclear =
-            is_unclear || byte == 0 || literal == '#' || (in_literal_parameters && byte == '/');
+        /* Only some servers stop at a NUL. Tomcat removes parameters before it decodes. */
+        is_unclear = is_unclear || !percent_is_kept(literal, PATH_PUNCTUATION) || byte == 0 ||
+                     (in_literal_parameters && byte == '/');
         if (byte != '/') {
-            buf_append(folded, &byte, !in_parameters);
+            buf_append(folded, &byte, !in_parameters && !is_trimmed(byte));
             continue;
         }
         const char *segment = buf_text(folded) + segment_at;

@@ -51,6 +51,11 @@ class Access(unittest.TestCase):
         client.sendall(head.encode())
         return client
 
+    def test_a_path_cannot_leave_its_route(self):
+        self.feed(routes("me/part", ("part", "/public", False, "main")))
+        for path, status in ("a;b", b"200"), ("..;/admin", b"400"), ("..\\admin", b"400"), ("..\xa0", b"400"):
+            self.assertEqual(self.send(f"GET /public/{path} HTTP/1.1\r\nHost: part\r\n\r\n").recv(12)[9:], status, path)
+
     def test_a_password_is_required_and_not_forwarded(self):
         self.feed(users=USERS, realm="a model")
         for value in "", "Basic", "Bearer x", basic("ann"), basic("ann:"), basic("bob:secret"), basic("ann:secret\0"), ANN + "!":

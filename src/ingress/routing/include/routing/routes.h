@@ -62,9 +62,9 @@ const struct route *routes_draw(const struct route *routes, size_t count, const 
                                 uint64_t draw);
 
 /* Appends the target's path as the most lenient server would read it: fully decoded, in lowercase,
- * with "\" as "/", and without ";" parameters. Returns false if servers could read it as yet
- * another path, because it has a ".." segment, a NUL, a "#", or a disguised "/" in its parameters.
- */
+ * with "\" as "/", and without white space and ";" parameters. Returns false if servers could read
+ * it as yet another path, because it has a ".." segment, a NUL, a byte that must be escaped, or a
+ * disguised "/" in its parameters. */
 bool routes_fold(struct bytes target, struct buf *path);
 /* Returns true if a pod could read the target as that of another route with a `folded_path`.
  * For example, "/admin%2Fusers" matches the route for "/" but must not evade the rules of "/admin".
