@@ -17,12 +17,6 @@ static void on_created(void *user, void *handle, const struct error *error)
 void backup_handle(struct api_request *request)
 {
     struct api *api = request->api;
-    if (!request->client.local) {
-        respond_failure(request, 403, "Forbidden", NULL,
-                        "a backup contains the entire cluster state and can only be created on the "
-                        "node itself");
-        return;
-    }
     api->host.backup->begin(api->host.context, request_strict_flag(request, "keys"), on_created,
                             request_await(request, false));
 }

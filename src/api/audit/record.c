@@ -16,7 +16,6 @@
 #include "model/schema/limits.h"
 #include "model/units/timestamp.h"
 #include "policy.h"
-#include "request/routes.h"
 
 /* A larger request or response object is left out. Decoding one takes about a millisecond. */
 #define AUDIT_OBJECT_BYTES_MAX ((size_t)64 << 10)
@@ -30,7 +29,8 @@ struct audit {
     wall_ms_t received_wall_ms;
     enum { AUDIT_UNDECIDED, AUDIT_ALLOWED, AUDIT_FORBIDDEN } decision; /* Of authorization. */
     bool is_unauthorized; /* Authentication has failed. */
-    bool is_rejected;     /* It has no user, is not authorized, or exceeds a limit. */
+    bool is_anonymous;
+    bool is_received; /* The stage RequestReceived has passed. */
     bool has_status;
     char status_line[sizeof(STATUS_LINE_PREFIX "200")]; /* The start of a raw response. */
 };
@@ -204,7 +204,8 @@ static void write_stage_record(const struct api_request *request, enum audit_sta
                               micro_time(api_now(request->api).wall_ms));
     model_json_write(audit->event, &line);
     buf_append_byte(&line, '\n');
-    sink->write(sink->context, audit->is_rejected, bytes_of_buf(&line));
+    sink->write(sink->context, audit->decision != AUDIT_ALLOWED || audit->is_anonymous,
+                bytes_of_buf(&line));
 }
 
 /* ---- Bodies */
@@ -331,19 +332,28 @@ void audit_on_head(struct api_request *request)
 {
     if (request->api->audit.policy == NULL)
         return;
-    route_resolve(request);
     request->audit = MEM_NEW(struct audit);
     request->audit->received_wall_ms = api_now(request->api).wall_ms;
-    request->audit->is_rejected = request->caller.role == ACCESS_NOBODY && !request->caller.is_node;
-    request->audit->is_unauthorized = request->audit->is_rejected && request->rule != RULE_PUBLIC;
+    request->audit->is_anonymous =
+        request->caller.role == ACCESS_NOBODY && !request->caller.is_node;
+    request->audit->is_unauthorized = request->audit->is_anonymous && request->rule != RULE_PUBLIC;
     apply_audit_policy(request, false);
-    write_stage_record(request, AUDIT_RECEIVED);
+}
+
+/* The first record waits for the decision, which chooses its file. */
+static void record_receipt(struct api_request *request)
+{
+    if (!request->audit->is_received)
+        write_stage_record(request, AUDIT_RECEIVED);
+    request->audit->is_received = true;
 }
 
 bool audit_on_decision(struct api_request *request, bool is_allowed)
 {
-    if (request->audit != NULL && !request->audit->is_unauthorized)
-        request->audit->decision = is_allowed ? AUDIT_ALLOWED : AUDIT_FORBIDDEN;
+    if (request->audit == NULL || request->audit->is_unauthorized)
+        return is_allowed;
+    request->audit->decision = is_allowed ? AUDIT_ALLOWED : AUDIT_FORBIDDEN;
+    record_receipt(request);
     return is_allowed;
 }
 
@@ -359,9 +369,8 @@ void audit_on_output(struct api_request *request)
     const int code = audit != NULL && !audit->has_status ? status_so_far(request) : 0;
     if (code == 0)
         return;
-    if (audit->decision == AUDIT_FORBIDDEN || (audit->decision == AUDIT_UNDECIDED && code == 429))
-        audit->is_rejected = true;
-    if (audit->event == NULL && (code == 401 || code == 403))
+    record_receipt(request);
+    if (audit->event == NULL && (audit->is_unauthorized || code == 401 || code == 403))
         apply_audit_policy(request, true);
     if (audit->event != NULL)
         add_response(request, code);
@@ -375,11 +384,13 @@ void audit_on_end(struct api_request *request)
         return;
     audit_on_output(request); /* The client may have left before the response was sent. */
     if (!audit->has_status && audit->event != NULL) {
-        /* This is what Kubernetes records. A write may still take effect. */
+        /* As after any timeout, a write that has arrived in full may still take effect. */
+        const bool has_arrived = request->arrived_wall_ms != 0;
         (void)json_object_set_new(audit->event, "responseStatus",
-                                  json_pack("{s:{}, s:s, s:s, s:i}", "metadata", "status",
-                                            "Success", "message", "Connection closed early", "code",
-                                            200));
+                                  json_pack("{s:{}, s:s, s:s, s:s, s:i}", "metadata", "status",
+                                            "Failure", "message", "Connection closed early",
+                                            "reason", has_arrived ? "Timeout" : "BadRequest",
+                                            "code", has_arrived ? 504 : 400));
         start_audited_response(request);
     }
     write_stage_record(request, AUDIT_COMPLETE);

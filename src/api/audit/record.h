@@ -5,7 +5,7 @@
 
 #include "request/request.h"
 
-/* The request's headers have been parsed, and its user is known. */
+/* The request's headers have been parsed, and its user and route are known. */
 void audit_on_head(struct api_request *request);
 /* The request has been authorized or denied. Returns `is_allowed`. */
 bool audit_on_decision(struct api_request *request, bool is_allowed);

@@ -335,14 +335,20 @@ static bool parse_user(const char *text, struct access_user *user)
     return true;
 }
 
-bool access_find_token(struct api *api, const char *token, struct access_user *user)
+static bool find_token_user(struct api *api, const char *token, struct access_user *user,
+                            struct error *error)
 {
     uint8_t hash[SEAL_DIGEST_BYTES];
     _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
     if (strchr(token, '.') != NULL)
-        return find_account(api, token, user) || oidc_find_user(api, token, user, &ERROR_INIT);
+        return find_account(api, token, user) || oidc_find_user(api, token, user, error);
     seal_digest(bytes_of_string(token), hash);
     return find_hash(api, hash, user);
+}
+
+bool access_find_token(struct api *api, const char *token, struct access_user *user)
+{
+    return find_token_user(api, token, user, &ERROR_INIT);
 }
 
 void access_public_name(const struct access_user *user, struct buf *text)
@@ -437,7 +443,10 @@ static void authenticate_bearer(struct api_request *request)
     if (string_has_prefix(buf_text(&token), SESSION_TOKEN_PREFIX))
         (void)session_find_user(request->api, request, buf_text(&token), &request->user);
     else if (token.size_bytes > 0)
-        (void)access_find_token(request->api, buf_text(&token), &request->user);
+        (void)find_token_user(request->api, buf_text(&token), &request->user,
+                              &request->token_error);
+    if (request->user.role != ACCESS_NOBODY)
+        request_finish_query(request);
 }
 
 /* Implements `kubectl --as`. `access_allows` rejects users who may not impersonate. */
@@ -501,6 +510,7 @@ void access_authenticate(struct api_request *request)
     struct access_user *user = &request->user;
     *user = (struct access_user){.role = ACCESS_NOBODY};
     request->impersonating = false;
+    request->token_error = ERROR_INIT;
     if (request->client.needs_auth)
         authenticate_bearer(request);
     else if (request->client.from_peer)
@@ -577,7 +587,7 @@ bool access_lost(struct api_request *request)
     if (!is_revocable(request) || (!api->credentials.is_rechecking && !ended))
         return false;
     access_authenticate(request);
-    /* Routing will authorize such a request, and tell its client what is forbidden. */
+    /* Routing will authorize such a request again, and tell its client what is forbidden. */
     const bool is_unrouted = request->state < REQUEST_RUNNING && request->pending.state == NULL;
     if (is_unrouted && request->user.role != ACCESS_NOBODY)
         return false;

@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include "bearer.h"
-#include "oidc.h"
 #include "rbac.h"
 
 static const char *verb_of(const struct api_request *request, bool one)
@@ -66,6 +64,36 @@ struct access_attrs access_attrs_of(const struct api_request *request)
     return attrs;
 }
 
+static const char *query_or_empty(const struct api_request *request, const char *name)
+{
+    const char *value = request_query(request, name);
+    return value != NULL ? value : "";
+}
+
+/* Returns the permission that the request needs. */
+static struct access_attrs required_attrs(const struct api_request *request)
+{
+    struct access_attrs attrs = {.verb = "get",
+                                 .group = "",
+                                 .subresource = "",
+                                 .namespace_name = query_or_empty(request, "namespace"),
+                                 .name = ""};
+    if (request->rule == RULE_QUERY_LOGS) {
+        attrs.resource = "pods";
+        attrs.subresource = "log";
+        attrs.name = query_or_empty(request, "pod");
+    } else if (request->rule == RULE_QUERY_PVC) {
+        attrs.resource = "persistentvolumeclaims";
+        attrs.name = query_or_empty(request, "name");
+    } else if (request->rule == RULE_QUERY_HISTORY) { /* As for the current values. */
+        const bool is_usage = strcmp(request->name, "usage") == 0;
+        attrs.verb = "list";
+        attrs.group = is_usage ? "metrics.k8s.io" : "";
+        attrs.resource = !is_usage ? "events" : attrs.namespace_name[0] != '\0' ? "pods" : "nodes";
+    }
+    return attrs.resource != NULL ? attrs : access_attrs_of(request);
+}
+
 /* Responds with 403, in Kubernetes' wording. */
 static void reject(struct api_request *request, const struct access_attrs *attrs)
 {
@@ -95,11 +123,7 @@ static void reject(struct api_request *request, const struct access_attrs *attrs
 /* Clients retry after status 503, so a new key of the identity provider causes no failure. */
 static void reject_token(struct api_request *request)
 {
-    buf_auto_t token = BUF_INIT;
-    struct access_user user;
-    struct error error = ERROR_INIT;
-    access_read_token(request, &token);
-    (void)oidc_find_user(request->api, buf_text(&token), &user, &error);
+    const struct error error = request->token_error;
     if (error.code == ERROR_UNAVAILABLE) {
         respond_header(request, "Retry-After", "1");
         respond_failure(request, 503, "ServiceUnavailable", NULL, "%s", error.message);
@@ -134,8 +158,10 @@ static bool may_not_impersonate(const struct api_request *request)
 
 bool access_is_allowed(struct api_request *request)
 {
-    struct access_attrs attrs = access_attrs_of(request);
-    return !may_not_impersonate(request) && access_may(request->api, &request->user, &attrs);
+    struct access_attrs attrs = required_attrs(request);
+    return !may_not_impersonate(request) &&
+           (request->rule != RULE_LOCAL_OWNER || request->client.local) &&
+           access_may(request->api, &request->user, &attrs);
 }
 
 bool access_may_list(struct api_request *request, const struct model_kind_info *kind,
@@ -160,7 +186,7 @@ bool access_requires(struct api_request *request, const struct access_attrs *att
 
 bool access_allows(struct api_request *request)
 {
-    struct access_attrs attrs = access_attrs_of(request);
+    struct access_attrs attrs = required_attrs(request);
     if (may_not_impersonate(request) && request->user.role != ACCESS_NOBODY) {
         respond_failure(request, 403, "Forbidden", NULL,
                         "users \"%s\" is forbidden: User \"%s\" cannot impersonate it%s",
@@ -168,15 +194,14 @@ bool access_allows(struct api_request *request)
                         access_is_owner(&request->user) ? " with unknown groups" : "");
         return false;
     }
-    if (access_is_allowed(request)) {
-        /* Requests that any pod may send could flood the log, so their handlers decide. */
-        if (attrs.path != NULL && request->route != NULL && request->method != HTTP1_GET &&
-            request->rule != RULE_AUTHENTICATED && !request->user.is_node)
-            access_log(request, http1_method_str(request->method), request->path);
+    if (access_is_allowed(request))
         return true;
-    }
     if (request->user.role == ACCESS_NOBODY)
         reject_token(request);
+    else if (request->rule == RULE_LOCAL_OWNER && access_is_owner(&request->user))
+        respond_failure(request, 403, "Forbidden", NULL,
+                        "a backup contains the entire cluster state and can only be created on the "
+                        "node itself");
     else
         reject(request, &attrs);
     return false;

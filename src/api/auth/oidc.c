@@ -255,13 +255,17 @@ bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_
                     struct error *error)
 {
     struct oidc *oidc = current_oidc(api);
-    json_auto_t *unverified = oidc->settings != NULL ? jwt_peek(token) : NULL, *claims = NULL;
-    if (!json_equal(json_object_get(unverified, "iss"), field_at(oidc->settings, "issuerURL")))
+    const char *issuer = field_text(oidc->settings, "issuerURL");
+    json_auto_t *claims = NULL;
+    if (oidc->settings == NULL)
         return false;
     (void)rbac_index_charge(api, OIDC_VERIFY_WORK);
     const enum jwt_verdict verdict = jwt_verify(&oidc->keys, token, &claims);
     if (verdict == JWT_VALID)
-        return oidc_accept(api, claims, ret_user, error) == 0;
+        return strcmp(field_text(claims, "iss"), issuer) == 0 &&
+               oidc_accept(api, claims, ret_user, error) == 0;
+    if (!jwt_mentions_issuer(token, issuer))
+        return false;
     if (verdict == JWT_MALFORMED) {
         (void)error_set(error, ERROR_DENIED, "the token must be signed with RS256 or ES256");
         return false;

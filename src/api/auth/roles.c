@@ -30,6 +30,7 @@ static const struct {
     bool bindable;
 } rules[] = {
     [RULE_OWNER] = {LEVEL_OWNER, true, false, false},
+    [RULE_LOCAL_OWNER] = {LEVEL_OWNER, true, false, false},
     [RULE_OWNER_OR_NODE] = {LEVEL_OWNER, true, true, false},
     [RULE_NODE] = {LEVEL_NODE, true, true, false},
     [RULE_ADMIN] = {LEVEL_ADMIN, false, false, false},
@@ -38,6 +39,9 @@ static const struct {
     [RULE_NODE_METRICS] = {LEVEL_VIEW, true, false, true},
     [RULE_VIEWER] = {LEVEL_VIEW, false, false, true},
     [RULE_AUTHENTICATED] = {LEVEL_NONE, false, false, true},
+    [RULE_QUERY_LOGS] = {LEVEL_NONE, false, false, true},
+    [RULE_QUERY_HISTORY] = {LEVEL_NONE, false, false, true},
+    [RULE_QUERY_PVC] = {LEVEL_NONE, false, false, true},
     [RULE_PUBLIC] = {LEVEL_NOBODY, false, false, true},
     [RULE_UNSERVED] = {LEVEL_OWNER, true, false, true},
     /* If a route outside /api and /apis uses a resource rule by mistake, only cluster

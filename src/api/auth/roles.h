@@ -84,6 +84,7 @@ bool access_role_find(const char *name, enum access_role *ret_role);
 /* Who may call a route. The zero value is the strictest. */
 enum access_rule {
     RULE_OWNER,          /* Cluster administrators only; RBAC bindings cannot grant it. */
+    RULE_LOCAL_OWNER,    /* Like RULE_OWNER, but only on the node's own socket. */
     RULE_OWNER_OR_NODE,  /* Cluster administrators and anonymous peer tunnels. */
     RULE_NODE,           /* Only anonymous peer tunnels. */
     RULE_ADMIN,          /* Any administrator; the handler restricts them to their namespace. */
@@ -93,6 +94,10 @@ enum access_rule {
     RULE_NODE_METRICS,
     RULE_VIEWER, /* A user who can view at least one namespace. */
     RULE_AUTHENTICATED,
+    /* These need a permission for the resource that the query names. */
+    RULE_QUERY_LOGS,
+    RULE_QUERY_HISTORY,
+    RULE_QUERY_PVC,
     RULE_PUBLIC,
     /* The route does not exist. Bindings still apply, because an access review may ask about any
      * path. */
@@ -100,6 +105,11 @@ enum access_rule {
     RULE_RESOURCE,        /* Decided by verb, group, resource, namespace and name. */
     RULE_RESOURCE_CREATE, /* Like RULE_RESOURCE, but the verb is always "create", as for exec. */
 };
+
+static inline bool access_rule_reads_query(enum access_rule rule)
+{
+    return rule == RULE_QUERY_LOGS || rule == RULE_QUERY_HISTORY || rule == RULE_QUERY_PVC;
+}
 
 /* The authorization attributes of a request, as in Kubernetes. Only `path` may be NULL. */
 struct access_attrs {

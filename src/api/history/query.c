@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/integer.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
@@ -252,28 +251,10 @@ static void finish_history(void *state, struct api_request *request)
 static const struct gather_handler history_handler = {
     .take = take_history_page, .finish = finish_history, .free = history_result_free};
 
-/* The history needs the permissions of the current values. */
-static bool may_read_history(struct api_request *request, const char *namespace_name)
-{
-    const bool is_usage = strcmp(request->name, HISTORY_USAGE) == 0;
-    const struct model_kind_info *kind = !is_usage                   ? &model_kind_event
-                                         : namespace_name[0] != '\0' ? &model_kind_pod
-                                                                     : &model_kind_node;
-    return access_requires(request,
-                           &(struct access_attrs){.verb = "list",
-                                                  .group = is_usage ? "metrics.k8s.io" : "",
-                                                  .resource = kind->plural,
-                                                  .subresource = "",
-                                                  .namespace_name = namespace_name,
-                                                  .name = ""});
-}
-
 void history_query_all(struct api_request *request)
 {
     static const char *const passed[] = {"namespace", "for", "sinceSeconds"};
     const char *namespace_name = history_parameter(request, "namespace");
-    if (!may_read_history(request, namespace_name))
-        return;
     json_t *own = history_page(request);
     if (own == NULL)
         return;

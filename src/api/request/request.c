@@ -13,6 +13,8 @@
 #include "request.h"
 #include "wire/codec.h"
 
+#define UNAUTHENTICATED_QUERIES_MAX 16
+
 void request_clear(struct api_request *request)
 {
     mem_free(request->target);
@@ -102,10 +104,10 @@ void request_parse_path(struct api_request *request, const char *path, size_t si
     request->path = mem_strdup(usable ? buf_text(&joined) : "/");
 }
 
-static void parse_query(struct api_request *request, const char *query, size_t size_bytes)
+static void parse_query(struct api_request *request, const char *query, size_t count_max)
 {
-    const char *end = query + size_bytes;
-    while (query < end) {
+    const char *end = query + strlen(query);
+    while (query < end && request->queries_count < count_max) {
         const char *ampersand = memchr(query, '&', (size_t)(end - query));
         const char *stop = ampersand != NULL ? ampersand : end;
         const char *equals = memchr(query, '=', (size_t)(stop - query));
@@ -118,6 +120,13 @@ static void parse_query(struct api_request *request, const char *query, size_t s
                           : mem_strdup("");
         query = stop + 1;
     }
+    request->unparsed_query = query < end ? query : NULL;
+}
+
+void request_finish_query(struct api_request *request)
+{
+    if (request->unparsed_query != NULL)
+        parse_query(request, request->unparsed_query, SIZE_MAX);
 }
 
 /* Returns the length of the path of a proxy subresource at the start of `target`, or 0. The path
@@ -146,7 +155,8 @@ void request_parse_target(struct api_request *request, const char *target)
     if (proxy_bytes > 0)
         request->tail = mem_strdup(rest);
     else if (*rest == '?')
-        parse_query(request, rest + 1, strlen(rest + 1));
+        parse_query(request, rest + 1,
+                    request->client.needs_auth ? UNAUTHENTICATED_QUERIES_MAX : SIZE_MAX);
 }
 
 const char *request_query(const struct api_request *request, const char *name)

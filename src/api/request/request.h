@@ -130,6 +130,7 @@ struct api_request {
     struct access_user user;   /* The authenticated user. */
     bool impersonating;        /* True if the client is impersonating `user`. */
     struct access_user caller; /* `user`, before impersonation or ?asEditorOf has changed it. */
+    struct error token_error;  /* Why a token of the identity provider was rejected. */
     struct audit *audit;       /* See audit/record.h; NULL if the request is not audited. */
     enum http1_method method;
     char *target; /* The path and query as the client sent them; NULL without a connection. */
@@ -150,6 +151,7 @@ struct api_request {
     const char *name; /* The segment that matches {name} in the route; may be NULL. */
     struct query *queries;
     size_t queries_count, queries_capacity;
+    const char *unparsed_query; /* The rest of `target`, or NULL. See `request_finish_query`. */
     struct buf content_type, accept, user_agent, host;
     struct buf confirm;       /* MODEL_CONFIRM_HEADER (model/object/harm.h). */
     struct buf authorization; /* The Authorization header. */
@@ -234,6 +236,8 @@ size_t request_json_bytes(json_t *value);
 void request_clear(struct api_request *request);
 /* Parses the path and query of a request line. */
 void request_parse_target(struct api_request *request, const char *target);
+/* Of a client that needs a token, only the first parameters are parsed until this call. */
+void request_finish_query(struct api_request *request);
 void request_parse_path(struct api_request *request, const char *path, size_t size_bytes);
 /* Returns NULL if the parameter is absent. */
 const char *request_query(const struct api_request *request, const char *name);

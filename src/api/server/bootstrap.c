@@ -33,7 +33,8 @@ bool bootstrap_excludes(struct api_request *request)
         return route == NULL || route->handle != leave_handle;
     if (request->url.resource != NULL)
         return strcmp(request->url.resource, "nodes") != 0;
-    return route != NULL && route->rule != RULE_AUTHENTICATED && !is_about_node(route);
+    return route != NULL && route->rule != RULE_AUTHENTICATED &&
+           !access_rule_reads_query(route->rule) && !is_about_node(route);
 }
 
 void bootstrap_reject(struct api_request *request)

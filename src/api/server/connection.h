@@ -23,6 +23,7 @@ struct api_connection {
     struct http1_framing body;   /* Of the request. */
     bool has_sent_head;          /* Of the response. */
     struct buf input;            /* Received, and not parsed yet. */
+    bool skips_body;             /* Of a denied request. The connection closes after it. */
     bool is_paused, closing;
     /* Of the latest request. See `access_tenant`. */
     bool is_authenticated;

@@ -109,7 +109,8 @@ boot_ms_t connections_deadline(const struct api *api)
 static void time_out(struct api_connection *connection)
 {
     bool half_sent = connection->phase == PHASE_HEAD || connection->phase == PHASE_BODY;
-    if (half_sent && connection->received_bytes > 0 && !connection->closing)
+    if (half_sent && connection->received_bytes > 0 && !connection->closing &&
+        !connection->skips_body)
         input_reject(connection, 408, "Timeout", "the request did not arrive in time");
     else
         connection->transport.abort(connection->transport.context);

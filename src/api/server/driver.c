@@ -110,8 +110,8 @@ static void finish(struct api_connection *connection)
     const bool keep_alive = connection->request->keep_alive && connection->body.done;
     driver_end(connection->request);
     set_paused(connection, false);
-    limits_enter(connection, PHASE_IDLE);
-    if (keep_alive)
+    limits_enter(connection, connection->skips_body ? PHASE_BODY : PHASE_IDLE);
+    if (keep_alive || connection->skips_body)
         input_parse(connection);
     else
         output_close(connection);

@@ -102,8 +102,8 @@ static void end_body(struct api_connection *connection)
         request->pending.body_end(request->pending.state);
 }
 
-/* Continues once the headers are read. An unauthenticated request gets an immediate
- * response, and its body is never read. Only an authenticated request gets "100 Continue", which
+/* Decides a request once its headers are read (docs/adr/0274). The body of a rejected or
+ * unauthenticated request is never kept. Only an authenticated request gets "100 Continue", which
  * the API proxy relies on (docs/adr/0055). */
 static void begin_body(struct api_connection *connection, bool expects_continue)
 {
@@ -111,17 +111,15 @@ static void begin_body(struct api_connection *connection, bool expects_continue)
     const bool was_authenticated = connection->is_authenticated;
     limits_enter(connection, PHASE_BODY);
     access_authenticate(request);
+    route_resolve(request);
     audit_on_head(request);
     connection->is_authenticated = request->user.role != ACCESS_NOBODY;
     connection->tenant = access_tenant(request);
-    if (request->client.needs_auth && !connection->is_authenticated) {
-        /* The API proxy must not keep a channel whose credentials were revoked. */
-        if (was_authenticated)
-            request->keep_alive = false;
-        end_body(connection);
-        return;
-    }
-    if (expects_continue)
+    const bool is_anonymous = request->client.needs_auth && !connection->is_authenticated;
+    /* The API proxy must not keep a channel whose credentials were revoked. */
+    if (is_anonymous && was_authenticated)
+        request->keep_alive = false;
+    if (expects_continue && !is_anonymous)
         output_send(connection, bytes_of_string("HTTP/1.1 100 Continue\r\n\r\n"));
     const char *excess = limits_admit(connection);
     if (excess != NULL) {
@@ -129,8 +127,12 @@ static void begin_body(struct api_connection *connection, bool expects_continue)
         input_reject(connection, 429, "TooManyRequests", excess);
         return;
     }
+    if (!route_authorize(request)) {
+        connection->skips_body = !is_anonymous && !connection->body.done;
+        return;
+    }
     route_headers(request);
-    if (connection->body.done)
+    if (connection->body.done || is_anonymous)
         end_body(connection);
 }
 
@@ -183,11 +185,25 @@ static void read_body(struct api_connection *connection)
         end_body(connection);
 }
 
+/* A client that is still sending would see a broken pipe instead of the response. */
+static void skip_body(struct api_connection *connection)
+{
+    size_t used_bytes = 0;
+    if (!http1_framing_take(&connection->body, bytes_of_buf(&connection->input), &used_bytes) ||
+        connection->body.done)
+        output_close(connection);
+    buf_clear(&connection->input);
+}
+
 void input_parse(struct api_connection *connection)
 {
     const struct buf *input = &connection->input;
-    if (connection->request == NULL && !connection->closing && input->size_bytes > 0)
-        read_head(connection);
+    if (connection->request == NULL && !connection->closing && input->size_bytes > 0) {
+        if (connection->skips_body)
+            skip_body(connection);
+        else
+            read_head(connection);
+    }
     while (connection->request != NULL && connection->request->state == REQUEST_RECEIVING &&
            input->size_bytes > 0)
         read_body(connection);

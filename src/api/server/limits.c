@@ -27,6 +27,9 @@
 #define USER_REQUESTS_PER_S   200
 #define TENANT_REQUESTS_PER_S 400
 #define BURST_S               10
+/* Failed authentications have the rate of a user for each address. Addresses are hashed to this
+ * many zones, which bounds their memory. */
+#define ADDRESS_ZONES_COUNT 1024
 
 static size_t queued_bytes(const struct api_connection *connection)
 {
@@ -131,10 +134,23 @@ static bool is_within_rate(struct api *api, uint64_t zone, uint32_t per_second)
     return client != NULL;
 }
 
+/* Valid tokens and health checks never count: behind a load balancer, they share their address with
+ * an attacker. */
+static bool exceeds_failures(const struct api_request *request)
+{
+    const char *address = buf_text(&request->forwarded_for);
+    return request->client.needs_auth && request->user.role == ACCESS_NOBODY &&
+           request->rule != RULE_PUBLIC &&
+           !is_within_rate(request->api, hash64(address, strlen(address), 0) % ADDRESS_ZONES_COUNT,
+                           USER_REQUESTS_PER_S);
+}
+
 const char *limits_admit(const struct api_connection *connection)
 {
     const char *user = connection->request->user.name;
     const uint64_t tenant = connection->tenant;
+    if (exceeds_failures(connection->request))
+        return "this address has sent too many requests without a valid token; try again later";
     if (tenant == 0)
         return NULL;
     if (!is_within_rate(connection->api, hash64(user, strlen(user), tenant), USER_REQUESTS_PER_S))

@@ -99,7 +99,7 @@ static const struct route routes[] = {
     {HTTP1_DELETE, "/shoal/v1/alerts/{name}", receivers_delete, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/alerts/{name}/restore", receivers_restore, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/alerts/{name}/test", receivers_test, NULL, RULE_OWNER},
-    {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_LOCAL_OWNER},
     {HTTP1_GET, "/shoal/v1/backups", offsite_status, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_DELETE, "/shoal/v1/backups", offsite_disable, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/nodes/{name}/restore", entry_defer_node, NULL, RULE_OWNER},
@@ -116,7 +116,7 @@ static const struct route routes[] = {
     {HTTP1_PUT, "/shoal/v1/events/{name}/held", events_held_put, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/gossip", gossip_handle, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_GET, "/shoal/v1/gossip/trace", trace_handle, NULL, RULE_OWNER},
-    {HTTP1_GET, "/shoal/v1/history/{name}", history_query_all, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/shoal/v1/history/{name}", history_query_all, NULL, RULE_QUERY_HISTORY},
     {HTTP1_GET, "/shoal/v1/history/{name}/here", history_query_here, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/images", images_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_POST, "/shoal/v1/images", NULL, images_load_begin, RULE_OWNER},
@@ -129,7 +129,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/keys/clients/here", key_clients_local, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
-    {HTTP1_GET, "/shoal/v1/logs", logs_history_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/shoal/v1/logs", logs_history_handle, NULL, RULE_QUERY_LOGS},
     {HTTP1_GET, "/shoal/v1/logs/here", logs_history_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
     {HTTP1_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
@@ -167,7 +167,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/volumes/data", volumes_data, NULL, RULE_NODE},
     {HTTP1_GET, "/shoal/v1/volumes/delta", volumes_delta, NULL, RULE_NODE},
     {HTTP1_GET, "/shoal/v1/volumes/index", volumes_index, NULL, RULE_NODE},
-    {HTTP1_GET, "/shoal/v1/volumes/snapshots", volumes_snapshots, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/shoal/v1/volumes/snapshots", volumes_snapshots, NULL, RULE_QUERY_PVC},
     {HTTP1_GET, "/shoal/v1/volumes/snapshots/here", volumes_snapshots_local, NULL,
      RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/ended", logs_terminated_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
@@ -456,14 +456,21 @@ static void serve_resource(struct api_request *request, const struct model_kind_
 
 /* ---- Fixed paths */
 
-void route_headers(struct api_request *request)
+bool route_authorize(struct api_request *request)
 {
     route_resolve(request);
-    const struct route *found = request->route;
-    if (found != NULL && found->begin != NULL &&
-        audit_on_decision(request, access_is_allowed(request)) && !safe_mode_excludes(request) &&
-        !bootstrap_excludes(request))
-        found->begin(request);
+    /* Check this first, because authorization needs the cluster's objects. */
+    if (bootstrap_excludes(request)) {
+        bootstrap_reject(request);
+        return false;
+    }
+    return audit_on_decision(request, access_allows(request));
+}
+
+void route_headers(struct api_request *request)
+{
+    if (request->route != NULL && request->route->begin != NULL && !safe_mode_excludes(request))
+        request->route->begin(request);
 }
 
 /* Returns true if the client accepts only a Table for a result that has no such form, such as an
@@ -500,6 +507,10 @@ static void serve_route(struct api_request *request)
                   strcmp(request->name, "configure") == 0;
     for (size_t i = 0; i < sizeof(writers) / sizeof(writers[0]); i++)
         writes = writes || request->route->handle == writers[i];
+    /* Requests that any pod may send could flood the log, so their handlers decide. */
+    if (request->method != HTTP1_GET && request->rule != RULE_RESOURCE &&
+        request->rule != RULE_AUTHENTICATED && !request->user.is_node)
+        access_log(request, http1_method_str(request->method), request->path);
     if (writes && core_require_majority(request->api->host.core, &error) < 0)
         respond_error(request, error.code, error.message);
     else
@@ -508,16 +519,11 @@ static void serve_route(struct api_request *request)
 
 void route(struct api_request *request)
 {
-    route_resolve(request);
+    /* The user may have lost the permission while the request waited. */
+    if (!route_authorize(request))
+        return;
     const struct model_kind_info *kind = route_kind_of(&request->url);
     const struct extension *extension = NULL;
-    /* Check this first, because authorization needs the cluster's objects. */
-    if (bootstrap_excludes(request)) {
-        bootstrap_reject(request);
-        return;
-    }
-    if (!audit_on_decision(request, access_allows(request)))
-        return;
     if (request->too_large)
         respond_failure(request, 413, "RequestEntityTooLarge", NULL,
                         "the request body exceeds the limit of %zu bytes", API_BODY_BYTES_MAX);

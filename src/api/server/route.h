@@ -6,9 +6,11 @@
 
 extern const struct route_tables route_tables;
 
-/* Resolves the route once the headers are complete, and calls its `begin` if it has one. */
+/* Decides from the headers alone, and responds if it returns false. */
+bool route_authorize(struct api_request *request);
+/* Calls the `begin` of an authorized request's route, if it has one. */
 void route_headers(struct api_request *request);
-/* Authorizes a complete request, and calls its handler. */
+/* Calls the handler of a complete request, if it is still authorized. */
 void route(struct api_request *request);
 
 #endif

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "api/host/logs.h"
-#include "auth/authorize.h"
 #include "log_origin.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -168,18 +167,9 @@ static void list_all(struct api_request *request, const char *namespace_name)
 void logs_history_handle(struct api_request *request)
 {
     const char *namespace_name = request_query(request, "namespace");
-    const char *pod_name = request_query(request, "pod");
-    const struct access_attrs attrs = {.verb = "get",
-                                       .group = "",
-                                       .resource = model_kind_pod.plural,
-                                       .subresource = "log",
-                                       .namespace_name =
-                                           namespace_name != NULL ? namespace_name : "",
-                                       .name = pod_name != NULL ? pod_name : ""};
-    if (!access_requires(request, &attrs))
-        return;
+    namespace_name = namespace_name != NULL ? namespace_name : "";
     if (request_query(request, "node") == NULL)
-        list_all(request, attrs.namespace_name);
-    else if (!logs_relay_to_node(request, attrs.namespace_name))
+        list_all(request, namespace_name);
+    else if (!logs_relay_to_node(request, namespace_name))
         logs_history_local(request);
 }

@@ -90,7 +90,8 @@ bool safe_mode_excludes(struct api_request *request)
         if (string_has_prefix(route->path, served[i]))
             return false;
     /* Safe mode still serves health checks and discovery. */
-    return route->rule != RULE_PUBLIC && route->rule != RULE_AUTHENTICATED;
+    return route->rule != RULE_PUBLIC && route->rule != RULE_AUTHENTICATED &&
+           !access_rule_reads_query(route->rule);
 }
 
 /* ---- Quarantine records */

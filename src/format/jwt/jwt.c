@@ -8,6 +8,12 @@
 #include "base/memory_auto.h"
 #include "key.h"
 
+/* Limits for the parts that are decoded before the signature is verified. */
+#define HEADER_CHARS_MAX    1024
+#define HEADER_VALUES_MAX   16
+#define SEARCHED_CHARS_MAX  4096 /* Longer claims list groups, so they come from a provider. */
+#define SIGNATURE_CHARS_MAX 1366 /* RSA with 8192 bits. */
+
 static void append_part(const json_t *object, struct buf *token)
 {
     MEM_AUTO char *text = json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS);
@@ -41,33 +47,59 @@ static bool decode(const char *text, size_t length, struct buf *data)
 
 /* Returns the object that ends at the next dot, or NULL. Two parsers could disagree about a
  * duplicate member, so it is rejected. */
-static json_t *read_part(const char *text)
+static json_t *read_part(const char *text, size_t values_max)
 {
     buf_auto_t data = BUF_INIT;
     if (!decode(text, strcspn(text, "."), &data))
         return NULL;
+    for (const char *at = buf_text(&data); (at = strpbrk(at, "{[,")) != NULL; at++)
+        if (values_max-- == 0)
+            return NULL;
     json_auto_t *part = json_loadb(buf_text(&data), data.size_bytes, JSON_REJECT_DUPLICATES, NULL);
     return json_is_object(part) ? json_incref(part) : NULL;
 }
 
-/* Returns the dot before the signature, or NULL unless the token has three parts. */
+/* Returns the dot before the signature, or NULL unless the token has three parts within the limits.
+ */
 static const char *find_signature(const char *token)
 {
     const char *first = strlen(token) <= JWT_BYTES_MAX ? strchr(token, '.') : NULL;
     const char *second = first != NULL ? strchr(first + 1, '.') : NULL;
-    return second != NULL && strchr(second + 1, '.') == NULL ? second : NULL;
+    return second != NULL && strchr(second + 1, '.') == NULL && first - token <= HEADER_CHARS_MAX &&
+                   strlen(second + 1) <= SIGNATURE_CHARS_MAX
+               ? second
+               : NULL;
 }
 
 json_t *jwt_peek(const char *token)
 {
-    return find_signature(token) != NULL ? read_part(strchr(token, '.') + 1) : NULL;
+    return find_signature(token) != NULL ? read_part(strchr(token, '.') + 1, SIZE_MAX) : NULL;
+}
+
+bool jwt_mentions_issuer(const char *token, const char *issuer)
+{
+    buf_auto_t claims = BUF_INIT, member = BUF_INIT;
+    const char *dot = strchr(token, '.'), *end = find_signature(token);
+    size_t length = 0;
+    if (end != NULL && end - dot > SEARCHED_CHARS_MAX)
+        return true;
+    if (end == NULL || !base64url_decode(dot + 1, (size_t)(end - dot - 1), &claims) ||
+        claims.size_bytes == 0)
+        return false;
+    /* Some providers add spaces, or escape slashes. */
+    for (size_t i = 0; i < claims.size_bytes; i++)
+        if (claims.data[i] > ' ' && claims.data[i] != '\\')
+            claims.data[length++] = claims.data[i];
+    claims.data[length] = '\0';
+    buf_printf(&member, "\"iss\":\"%s\"", issuer);
+    return strstr(buf_text(&claims), buf_text(&member)) != NULL;
 }
 
 enum jwt_verdict jwt_verify(const struct jwt_keys *keys, const char *token, json_t **ret_claims)
 {
     buf_auto_t signature = BUF_INIT;
     const char *dot = find_signature(token);
-    json_auto_t *header = dot != NULL ? read_part(token) : NULL;
+    json_auto_t *header = dot != NULL ? read_part(token, HEADER_VALUES_MAX) : NULL;
     const char *algorithm = json_text(json_object_get(header, "alg"));
     const json_t *id = json_object_get(header, "kid");
     /* `crit` lists extensions that a verifier must understand (RFC 7515 4.1.11). */

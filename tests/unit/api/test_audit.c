@@ -226,7 +226,8 @@ START_TEST(leaving_early_does_not_hide_a_write)
     rig_connect(&rig, &connection);
     put_request(&connection, "POST", DEPLOYMENTS, "", DEPLOYMENT("web", 0));
     rig_hang_up(&connection);
-    expect_record("{'objectRef.name':'web','responseStatus.message':'Connection closed early'}");
+    expect_record("{'objectRef.name':'web','responseStatus.message':'Connection closed early',"
+                  "'responseStatus.code':504}");
     rig.disk_is_slow = false;
     rig_turn(&rig, 10);
 }
@@ -341,6 +342,36 @@ START_TEST(the_documentation_shows_the_default)
 }
 END_TEST
 
+START_TEST(the_whole_query_decides_a_request)
+{
+    start(audit_policy_default);
+    ask_as(&rig, token, "", "GET", "/shoal/v1/logs?a&b&c&d&e&f&g&h&i&j&k&l&m&n&o&p&q&namespace=x",
+           NULL, &response);
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "in the namespace \"x\""));
+    expect_record("{'annotations':{'authorization.k8s.io/decision':'forbid'}}");
+}
+END_TEST
+
+START_TEST(the_body_of_a_denied_request_is_skipped)
+{
+    static const char head[] =
+        "POST " SECRETS
+        " HTTP/1.1\r\nHost: x\r\nImpersonate-User: eve\r\nContent-Length: 100\r\n\r\n";
+    static const char half[50] = "GET /api HTTP/1.1\r\nHost: x\r\n\r\n";
+    struct rig_connection connection;
+    start(audit_policy_default);
+    rig_connect_as(&rig, &connection, RIG_LOCAL);
+    rig_put(&connection, head, strlen(head));
+    expect_record("{'responseStatus.code':403}");
+    buf_clear(&connection.output);
+    rig_put(&connection, half, sizeof(half));
+    ck_assert(!connection.close_asked);
+    rig_put(&connection, half, sizeof(half));
+    ck_assert(connection.close_asked && connection.output.size_bytes == 0);
+    rig_hang_up(&connection);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/audit");
@@ -358,6 +389,8 @@ int main(void)
     tcase_add_test(tcase, a_uri_that_is_cut_off_is_marked);
     tcase_add_test(tcase, a_faulty_policy_is_rejected);
     tcase_add_test(tcase, the_documentation_shows_the_default);
+    tcase_add_test(tcase, the_whole_query_decides_a_request);
+    tcase_add_test(tcase, the_body_of_a_denied_request_is_skipped);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -168,7 +168,7 @@ static const struct {
     {"POST /shoal/v1/volumes/adopt", OWNER},
     {"GET /shoal/v1/volumes/failover", OWNER},
     {"POST /shoal/v1/volumes/failover", OWNER},
-    {"GET /shoal/v1/volumes/snapshots", AUTHENTICATED},
+    {"GET /shoal/v1/volumes/snapshots", CLUSTER}, /* Without a namespace parameter. */
     {"GET /shoal/v1/volumes/snapshots/here", CLUSTER "p"},
     {"GET /shoal/v1/volumes/here", CLUSTER "p"},
     {"GET /shoal/v1/volumes/move", OWNER},
@@ -351,16 +351,23 @@ static struct buf recorded;
 static char audit_id[37];
 static const char *plain_path; /* The usual spelling of the path under test. */
 static bool is_malformed;
+/* What the records of that request have shown. */
+static struct outcome {
+    bool is_accepted, is_allowed, is_success;
+} outcome;
 
 static void take_record(void *context, bool is_rejected, struct bytes line)
 {
     const char *text = (const char *)line.data, *stage = strstr(text, "\"stage\":\"") + 9;
     const char *id = strstr(text, "\"auditID\":\"") + 11;
-    (void)context, (void)is_rejected;
+    (void)context;
     if (strstr(text, CANARY) != NULL)
         ck_abort_msg("the audit log has the Secret: %s", text);
     if (strstr(text, "\"userAgent\":\"second\"") != NULL)
         return;
+    outcome.is_accepted |= !is_rejected;
+    outcome.is_allowed |= strstr(text, "decision\":\"allow\"") != NULL;
+    outcome.is_success |= strstr(text, "\"code\":2") != NULL;
     if (recorded.size_bytes == 0)
         memcpy(audit_id, id, sizeof(audit_id) - 1);
     for (size_t i = 0; i < COUNT(stages); i++)
@@ -531,11 +538,34 @@ static void attack(const char *method, const char *path)
             expect_rejected(method, path, hostile_headers[i]);
 }
 
+/* Announces a body and leaves. The headers alone must decide the request and its records. */
+static void expect_decision(const char *method, const char *path, bool allowed)
+{
+    struct rig_connection connection;
+    buf_auto_t text = BUF_INIT;
+    if (allowed && role->name == NULL && listener == RIG_GUARDED)
+        return; /* A public path ignores the body. */
+    buf_printf(&text, "%s %s HTTP/1.1\r\nHost: x\r\n%sContent-Length: 9\r\n\r\n", method, path,
+               buf_text(&identity));
+    outcome = (struct outcome){0};
+    rig.now.boot_ms += 10;
+    rig.now.wall_ms += 10;
+    rig_connect_as(&rig, &connection, listener);
+    rig_put(&connection, text.data, text.size_bytes);
+    const char *output = buf_text(&connection.output);
+    const int status = output[0] != '\0' ? (int)strtol(output + strlen("HTTP/1.1 "), NULL, 10) : 0;
+    rig_hang_up(&connection);
+    judge(allowed == (status != 401 && status != 403), method, path, "before the body", status);
+    judge(outcome.is_accepted == allowed && (allowed || !outcome.is_allowed) && !outcome.is_success,
+          method, path, "with wrong audit records", status);
+}
+
 static void expect(const char *method, const char *path, bool allowed, bool attacks)
 {
     plain_path = path;
     int status = status_of(method, path, "");
     judge(allowed == (status != 401 && status != 403), method, path, "", status);
+    expect_decision(method, path, allowed);
     if (!allowed && attacks)
         attack(method, path);
 }

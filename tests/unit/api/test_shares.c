@@ -141,6 +141,20 @@ START_TEST(the_tenant_that_holds_the_most_memory_loses_a_connection)
 }
 END_TEST
 
+START_TEST(failed_authentications_are_limited_and_lock_nobody_out)
+{
+    const struct user ann = add_user("ann", "shop"), wrong = {"wrong"};
+    int count = 0;
+    while (count < 3000 && flood(&wrong, 1) == 0 && response.status == 401)
+        count++;
+    ck_assert(count >= 2000 && response.status == 429);
+    ck_assert_int_eq(flood(&ann, 10), 10);
+    ck_assert_int_eq(
+        ask_as(&rig, "wrong", "X-Forwarded-For: 192.0.2.1\r\n", "GET", "/api", NULL, &response),
+        401);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/shares");
@@ -151,6 +165,7 @@ int main(void)
     tcase_add_test(tcase, a_user_has_a_rate_limit);
     tcase_add_test(tcase, more_credentials_do_not_raise_the_rate_of_a_namespace);
     tcase_add_test(tcase, the_tenant_that_holds_the_most_memory_loses_a_connection);
+    tcase_add_test(tcase, failed_authentications_are_limited_and_lock_nobody_out);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

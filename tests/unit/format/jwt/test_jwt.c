@@ -108,6 +108,7 @@ static const struct {
     enum jwt_verdict verdict;
 } crafted[] = {
     {"{\"alg\":\"ES256\"}", "{\"sub\":\"ann\"}", JWT_VALID},
+    {"{\"alg\":\"ES256\",\"x\":[{},{},{},{},{},{},{},{}]}", "{\"sub\":\"ann\"}", JWT_MALFORMED},
     {"{\"alg\":\"none\"}", "{\"sub\":\"ann\"}", JWT_MALFORMED},
     {"{\"alg\":\"HS256\"}", "{\"sub\":\"ann\"}", JWT_MALFORMED},
     {"{\"alg\":\"RS256\"}", "{\"sub\":\"ann\"}", JWT_UNKNOWN_KEY},
@@ -197,6 +198,17 @@ START_TEST(keys_and_tokens_are_limited)
 }
 END_TEST
 
+START_TEST(the_issuer_is_guessed_without_parsing)
+{
+    buf_auto_t token = BUF_INIT;
+    buf_append_text(&token, "e30.");
+    base64url_encode(bytes_of_string("{\"aud\": \"b\", \"iss\": \"https:\\/\\/a\""), &token);
+    buf_append_text(&token, ".AQEB");
+    ck_assert(jwt_mentions_issuer(buf_text(&token), "https://a"));
+    ck_assert(!jwt_mentions_issuer(buf_text(&token), "b") && !jwt_mentions_issuer("..", "b"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("format/jwt");
@@ -207,6 +219,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_token_does_not_choose_how_it_is_verified, 0, COUNT(crafted));
     tcase_add_loop_test(tcase, an_unusable_key_is_skipped, 0, COUNT(spoiled));
     tcase_add_test(tcase, keys_and_tokens_are_limited);
+    tcase_add_test(tcase, the_issuer_is_guessed_without_parsing);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

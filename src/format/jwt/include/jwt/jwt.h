@@ -63,7 +63,10 @@ void jwt_sign(const struct jwt_key *key, const json_t *claims, struct buf *token
  * Each takes about 0.1 ms. On JWT_VALID, sets `ret_claims` to a new reference to an object. */
 enum jwt_verdict jwt_verify(const struct jwt_keys *keys, const char *token, json_t **ret_claims);
 /* Returns the claims WITHOUT verifying them, as a new reference, or NULL if they are malformed.
- * Use it to choose the issuer's keys, or on a token that is already trusted. */
+ * Use it only on a token that is already trusted: parsing can take milliseconds. */
 json_t *jwt_peek(const char *token);
+/* Guesses whether `iss` has this value, without verifying or parsing the claims. Use it only to
+ * explain a rejection, or to decide whether to fetch keys. */
+bool jwt_mentions_issuer(const char *token, const char *issuer);
 
 #endif
