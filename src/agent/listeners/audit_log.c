@@ -4,11 +4,15 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdio_ext.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
 #include "api/audit.h"
+#include "audit_shares.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "listeners_internal.h"
@@ -18,12 +22,13 @@
 
 #define AUDIT_POLICY_BYTES_MAX  ((size_t)256 << 10)
 #define AUDIT_WAITING_BYTES_MAX ((size_t)4 << 20)
-/* The budget is divided into files of equal size. Rejected requests have their own, so that
- * a flood of them cannot displace the other records. */
-#define AUDIT_FILES_COUNT    8
-#define REJECTED_FILES_COUNT 2
+/* The budget is divided into files of equal size, and two archives. */
+#define AUDIT_FILES_COUNT    4
+#define REJECTED_FILES_COUNT 1
 
-/* A file and its rotated predecessors, NAME.1 and so on. */
+/* A file and its rotated predecessors, NAME.1 and so on. After `files_count` files follows the
+ * archive, which is as large as they are together. It keeps each client's share of older records.
+ */
 struct audit_stream {
     struct audit_log *log;
     const char *name;
@@ -47,14 +52,90 @@ struct audit_log {
 
 /* ---- On the thread */
 
+/* Removes what a failed write has appended, which the next try would repeat. Returns -1. */
+static int undo_append(int fd, off_t size_bytes)
+{
+    const int errnum = errno;
+    errno = ftruncate(fd, size_bytes) == 0 ? errnum : errno;
+    return -1;
+}
+
+static void close_records(FILE **file)
+{
+    const int errnum = errno;
+    if (*file != NULL)
+        (void)fclose(*file);
+    errno = errnum;
+}
+#define RECORDS_AUTO __attribute__((cleanup(close_records)))
+
+static FILE *open_records(int directory_fd, const char *name, int flags)
+{
+    const int fd = openat(directory_fd, name, flags | O_NOFOLLOW | O_CLOEXEC, 0600);
+    FILE *file = fd >= 0 ? fdopen(fd, flags == O_RDONLY ? "r" : "w") : NULL;
+    if (fd >= 0 && file == NULL)
+        (void)close(fd);
+    return file;
+}
+
+/* Counts the records of a file. With `kept`, writes those to keep there instead, and truncates it
+ * after them. Skips a last line that a failed write has cut off. */
+static int scan_records(int directory_fd, const char *name, json_t *shares, FILE *kept)
+{
+    RECORDS_AUTO FILE *file = open_records(directory_fd, name, O_RDONLY);
+    char *text = NULL;
+    size_t capacity = 0;
+    if (file == NULL)
+        return -1;
+    for (ssize_t length;
+         (length = getline(&text, &capacity, file)) > 0 && text[length - 1] == '\n';) {
+        const struct bytes line = {(const uint8_t *)text, (size_t)length};
+        if (kept == NULL)
+            audit_shares_count(shares, line);
+        else if (audit_shares_keep(shares, line) && fwrite(text, line.size_bytes, 1, kept) != 1)
+            break;
+    }
+    free(text);
+    if (!feof(file) || (kept != NULL && fflush(kept) != 0))
+        return -1;
+    return kept != NULL ? ftruncate(fileno(kept), ftello(kept)) : 0;
+}
+
+/* Moves the records of a file to the archive, which is compacted in place to stay within the
+ * budget. Writing never overtakes reading, so an interruption can only leave duplicates and a torn
+ * line. */
+static int archive_records(int directory_fd, const char *name, const char *archive,
+                           uint64_t space_bytes)
+{
+    json_auto_t *shares = json_object();
+    if (faccessat(directory_fd, name, F_OK, 0) < 0)
+        return -1;
+    RECORDS_AUTO FILE *kept = open_records(directory_fd, archive, O_WRONLY | O_CREAT);
+    if (kept == NULL || scan_records(directory_fd, archive, shares, NULL) < 0 ||
+        scan_records(directory_fd, name, shares, NULL) < 0)
+        return -1;
+    audit_shares_divide(shares, space_bytes);
+    if (scan_records(directory_fd, archive, shares, kept) < 0)
+        return -1;
+    const off_t compacted_bytes = ftello(kept);
+    if (scan_records(directory_fd, name, shares, kept) == 0)
+        return unlinkat(directory_fd, name, 0);
+    __fpurge(kept);
+    return undo_append(fileno(kept), compacted_bytes);
+}
+
 static int rotate_audit_files(const struct audit_stream *stream, int directory_fd)
 {
-    for (unsigned number = stream->files_count - 1; number > 0; number--) {
-        char from[NAME_MAX], to[NAME_MAX];
-        (void)snprintf(from, sizeof(from), "%s.%u", stream->name, number - 1);
+    const uint64_t archive_bytes = stream->files_count * stream->log->file_bytes_max;
+    for (unsigned number = stream->files_count; number > 0; number--) {
+        char numbered[NAME_MAX], to[NAME_MAX];
+        const char *from = number > 1 ? numbered : stream->name;
+        (void)snprintf(numbered, sizeof(numbered), "%s.%u", stream->name, number - 1);
         (void)snprintf(to, sizeof(to), "%s.%u", stream->name, number);
-        if (renameat(directory_fd, number > 1 ? from : stream->name, directory_fd, to) < 0 &&
-            errno != ENOENT)
+        const int result = number == stream->files_count
+                               ? archive_records(directory_fd, from, to, archive_bytes)
+                               : renameat(directory_fd, from, directory_fd, to);
+        if (result < 0 && errno != ENOENT)
             return -1;
     }
     return 0;
@@ -81,10 +162,7 @@ static int append_audit_batch(const struct audit_stream *stream)
         return -1;
     if (fd_write_all(fd, stream->batch.data, stream->batch.size_bytes) == 0)
         return 0;
-    /* Remove the partial batch, which the next try would repeat. */
-    const int errnum = errno;
-    errno = ftruncate(fd, status.st_size) == 0 ? errnum : errno;
-    return -1;
+    return undo_append(fd, status.st_size);
 }
 
 static void write_audit_batch(void *context)
@@ -130,10 +208,38 @@ static void start_audit_write(struct audit_stream *stream)
     pool_submit(agent->loop, POOL_AUDIT, write_audit_batch, on_audit_written, stream);
 }
 
+static struct bytes record_at(const struct buf *records, size_t at)
+{
+    return (struct bytes){records->data + at, strcspn(buf_text(records) + at, "\n") + 1};
+}
+
+/* Frees half of a full buffer, at the expense of the clients that have filled it. */
+static void thin_waiting_records(struct audit_stream *stream)
+{
+    json_auto_t *shares = json_object();
+    buf_auto_t all = stream->waiting;
+    struct bytes line;
+    buf_init(&stream->waiting, all.limit_bytes);
+    for (size_t at = 0; at < all.size_bytes; at += line.size_bytes) {
+        line = record_at(&all, at);
+        audit_shares_count(shares, line);
+    }
+    audit_shares_divide(shares, all.limit_bytes / 2);
+    for (size_t at = 0; at < all.size_bytes; at += line.size_bytes) {
+        line = record_at(&all, at);
+        if (audit_shares_keep(shares, line))
+            buf_append_bytes(&stream->waiting, line);
+        else
+            stream->dropped_count++;
+    }
+}
+
 static void add_audit_record(void *context, bool is_rejected, struct bytes line)
 {
     struct audit_log *log = context;
     struct audit_stream *stream = &log->streams[is_rejected];
+    if (stream->waiting.size_bytes + line.size_bytes >= stream->waiting.limit_bytes)
+        thin_waiting_records(stream);
     if (stream->waiting.size_bytes + line.size_bytes < stream->waiting.limit_bytes)
         buf_append_bytes(&stream->waiting, line);
     else
@@ -189,7 +295,8 @@ int audit_log_open(struct agent *agent, struct error *error)
     *log = (struct audit_log){
         .agent = agent,
         .policy = policy,
-        .file_bytes_max = options->audit_budget_bytes / (AUDIT_FILES_COUNT + REJECTED_FILES_COUNT),
+        .file_bytes_max =
+            options->audit_budget_bytes / 2 / (AUDIT_FILES_COUNT + REJECTED_FILES_COUNT),
         .streams = {
             [true] = {.log = log, .name = "rejected.log", .files_count = REJECTED_FILES_COUNT},
             [false] = {.log = log, .name = "audit.log", .files_count = AUDIT_FILES_COUNT}}};

@@ -6,6 +6,7 @@ import random
 import re
 import sys
 
+import audit
 import operations
 from attacker import NAMESPACES, Attacker
 from client import Client, Violation, shoal, wait_for
@@ -98,6 +99,7 @@ def play_round(attacker, victim, host, number, options):
     for stream in streams:
         stream.close()
     attacker.flood(options.flooded_kinds)
+    audit.check_flood(attacker.clients["shop"], victim.client, number)
     check("floods")
     expel()
     check("the deletion of the namespaces")

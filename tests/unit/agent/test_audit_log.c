@@ -69,7 +69,7 @@ static void expect_file(const char *path, int first, int count)
     struct stat status;
     for (int i = 0; i < count; i++)
         buf_printf(&expected, "%0*d\n", LINE_BYTES - 1, first + i);
-    ck_assert_int_eq(file_read(AT_FDCWD, path, 0, FILE_BYTES, &text, &ERROR_INIT), 0);
+    ck_assert_int_eq(file_read(AT_FDCWD, path, 0, 4 * FILE_BYTES, &text, &ERROR_INIT), 0);
     ck_assert_str_eq(buf_text(&text), buf_text(&expected));
     ck_assert(stat(path, &status) == 0 && (status.st_mode & 0777) == 0600);
 }
@@ -82,9 +82,9 @@ START_TEST(files_stay_within_the_budget_and_each_log_has_its_share)
     }
     audit_log_free(&agent);
     expect_file("shoal-audit/audit.log", 90, 10);
-    expect_file("shoal-audit/audit.log.7", 20, 10);
+    expect_file("shoal-audit/audit.log.4", 20, 40);
     expect_file("shoal-audit/rejected.log.1", 280, 10);
-    ck_assert_int_ne(access("shoal-audit/audit.log.8", F_OK), 0);
+    ck_assert_int_ne(access("shoal-audit/audit.log.5", F_OK), 0);
     ck_assert_int_ne(access("shoal-audit/rejected.log.2", F_OK), 0);
 }
 END_TEST
@@ -101,7 +101,8 @@ START_TEST(a_stalled_disk_does_not_block_the_loop)
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     audit_log_free(&agent);
     char text[2 * FILE_BYTES];
-    ck_assert_int_eq(read(fd, text, sizeof(text)), FILE_BYTES); /* The rest were dropped. */
+    /* The first record and the latest ones. The rest were dropped. */
+    ck_assert_int_eq(read(fd, text, sizeof(text)), 8 * LINE_BYTES);
 }
 END_TEST
 
@@ -125,6 +126,41 @@ START_TEST(records_wait_while_writes_fail)
 }
 END_TEST
 
+#define USER    "\"username\":\""
+#define ACCOUNT USER "system:serviceaccount:"
+#define ADDRESS "},\"sourceIPs\":[\""
+
+/* The records of an attacker and of a victim, before and after a number that differs in each. */
+static const struct {
+    const char *before[2], *after[2];
+} floods[] = {
+    {{ACCOUNT "a:x", ACCOUNT "b:x"}, {"\"}", "\"}"}},
+    {{ACCOUNT "a:x", USER "shoal:namespace:a:x"}, {"\"}", "\"}"}},
+    {{USER "shoal:namespace:a:x", USER "root"}, {"\"}", "\"}"}},
+    {{USER "eve\"},\"n\":", USER "ann"}, {"", "\"}"}},
+    {{USER "\\\"},", USER "root"}, {"\",\"groups\":[\"shoal:oidc\"]}", "\"}"}},
+    {{ADDRESS "::", USER "root"}, {"\"]", "\"}"}},
+    {{ADDRESS "::1\"],\"n\":", ADDRESS "::"}, {"", "\"]"}},
+};
+
+START_TEST(a_flood_displaces_only_its_own_records)
+{
+    const bool is_rejected = _i % 2, is_disk_slow = _i / 2 % 2;
+    for (int i = 0; i < 300; i++) {
+        buf_auto_t line = BUF_INIT;
+        buf_printf(&line, "{\"user\":{%s%d%s,\"name\":\"%s\"}\n", floods[_i / 4].before[i == 20], i,
+                   floods[_i / 4].after[i == 20], i == 20 ? "evidence" : "flood");
+        sink.write(sink.context, is_rejected, bytes_of_buf(&line));
+        if (!is_disk_slow)
+            (void)uv_run(&loop, UV_RUN_DEFAULT);
+    }
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    audit_log_free(&agent);
+    ck_assert_int_eq(system("test $(cat shoal-audit/* | grep -c evidence) = 1"), 0);
+    ck_assert_int_eq(system("test $(cat shoal-audit/* | wc -c) -le 8000"), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/audit_log");
@@ -134,6 +170,8 @@ int main(void)
     tcase_add_test(tcase, files_stay_within_the_budget_and_each_log_has_its_share);
     tcase_add_test(tcase, a_stalled_disk_does_not_block_the_loop);
     tcase_add_test(tcase, records_wait_while_writes_fail);
+    tcase_add_loop_test(tcase, a_flood_displaces_only_its_own_records, 0,
+                        4 * sizeof(floods) / sizeof(floods[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
