@@ -28,6 +28,8 @@ fuzz_harnesses = [
   ['dns', [dns_dep]],
   ['protobuf', [model_dep]],
   ['token', [api_dep, jansson_dep]],
+  ['oidc', [api_dep, jwt_dep, jansson_dep, declare_dependency(include_directories: include_directories('../../src/api'))]],
+  ['proxy', [ingress_dep, http1_dep, htpasswd_dep, declare_dependency(include_directories: include_directories('../../src/ingress'))]],
   ['http1', [http1_dep, routing_dep]],
   ['proxy_protocol', [http1_dep]],
   ['path_probe', [network_dep]],
