@@ -1,7 +1,9 @@
 #include "lifecycle/open_requests.h"
 
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -11,8 +13,15 @@
 
 #include "base/memory.h"
 #include "common/socket_dump.h"
+#include "os/file.h"
 #include "policy/connection_use.h"
+#include "runtime/traffic.h"
 #include "runtime_internal.h"
+
+/* A whole connection takes at least this many, and an ARP reply or a keepalive fewer. */
+#define REQUEST_PACKETS_MIN 3
+/* Data that was sent this recently shows that a pod is in use. */
+#define RECENT_DATA_MS 1000
 
 /* The TCP states in which data may still be sent. */
 #define STATES_SENDING                                                                             \
@@ -38,6 +47,7 @@ struct open_requests {
     struct tracked_connection *items; /* Sorted by cookie. */
     size_t count;
     uint64_t measured_ms;
+    uint64_t packets_count;
     bool are_finished, has_failed;
 };
 
@@ -46,6 +56,7 @@ struct socket_survey {
     uint8_t served_ports[65536 / 8]; /* A bit for each port. */
     struct tracked_connection *items;
     size_t count, capacity;
+    bool listens;
 };
 
 static int compare_cookies(const void *a, const void *b)
@@ -93,6 +104,7 @@ static void note_socket(void *context, struct nlmsghdr *header)
     const struct open_requests *requests = survey->pod->open_requests;
     if (diag->idiag_state == TCP_LISTEN) {
         note_served_port(survey, ntohs(diag->id.idiag_sport));
+        survey->listens = true;
     } else if (is_from_client(survey, diag)) {
         const struct connection_counters counters = counters_of(header);
         struct tracked_connection connection;
@@ -118,7 +130,8 @@ static int survey_sockets(struct socket_survey *survey, struct error *error)
     return socket_dump(pod->pause_pid, pod->spec.id, states, note_socket, survey, error);
 }
 
-static void measure_requests(struct managed_pod *pod)
+/* Returns true if no request is open. */
+static bool measure_requests(struct managed_pod *pod, uint32_t idle_ms)
 {
     struct open_requests *requests = pod->open_requests;
     struct socket_survey survey = {.pod = pod};
@@ -131,15 +144,16 @@ static void measure_requests(struct managed_pod *pod)
         runtime_problem(pod->runtime, pod->spec.id, &error);
     }
     requests->has_failed = has_failed;
-    requests->are_finished = is_complete;
-    for (size_t i = 0; i < survey.count && requests->are_finished; i++)
-        requests->are_finished = !connection_has_request(
-            &survey.items[i].use, pod->spec.idle_connection_ms, requests->measured_ms);
+    bool are_finished = is_complete;
+    for (size_t i = 0; i < survey.count && are_finished; i++)
+        are_finished =
+            !connection_has_request(&survey.items[i].use, idle_ms, requests->measured_ms);
     if (survey.count > 1)
         qsort(survey.items, survey.count, sizeof(survey.items[0]), compare_cookies);
     mem_free(requests->items);
     requests->items = survey.items;
     requests->count = survey.count;
+    return are_finished;
 }
 
 bool open_requests_remain(struct managed_pod *pod)
@@ -150,9 +164,54 @@ bool open_requests_remain(struct managed_pod *pod)
     struct open_requests *requests = pod->open_requests;
     if (!requests->are_finished && now_ms >= requests->measured_ms + OPEN_REQUESTS_POLL_MS / 2) {
         requests->measured_ms = now_ms;
-        measure_requests(pod);
+        requests->are_finished = measure_requests(pod, pod->spec.idle_connection_ms);
     }
     return !requests->are_finished;
+}
+
+/* A connection that opens and closes between two surveys leaves only this trace. */
+static uint64_t count_sent_packets(const struct managed_pod *pod)
+{
+    char path[64], text[8192];
+    (void)snprintf(path, sizeof(path), "/proc/%d/net/dev", (int)pod->pause_pid);
+    char *at =
+        file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strstr(text, " eth0:") : NULL;
+    uint64_t count = 0;
+    at = at != NULL ? strchr(at, ':') + 1 : NULL;
+    for (int column = 0; at != NULL && column < 10; column++)
+        count = strtoull(at, &at, 10);
+    return count;
+}
+
+static struct runtime_traffic survey_traffic(struct managed_pod *pod)
+{
+    struct socket_survey survey = {.pod = pod};
+    const uint64_t packets_count = count_sent_packets(pod);
+    const bool is_unknown = pod->spec.host_network || survey_sockets(&survey, &ERROR_INIT) < 0;
+    bool is_busy =
+        is_unknown || packets_count - pod->open_requests->packets_count >= REQUEST_PACKETS_MIN;
+    pod->open_requests->packets_count = packets_count;
+    /* No proxy probes this pod's connections yet, so it does not matter when they were heard. */
+    for (size_t i = 0; i < survey.count && !is_busy; i++)
+        is_busy = connection_has_request(&survey.items[i].use, RECENT_DATA_MS, UINT64_MAX);
+    mem_free(survey.items);
+    return (struct runtime_traffic){survey.listens || is_unknown, is_busy};
+}
+
+struct runtime_traffic runtime_pod_traffic(struct runtime *runtime, const char *id,
+                                           uint32_t drain_idle_ms)
+{
+    struct managed_pod *pod = runtime_find(runtime, id);
+    if (pod == NULL || pod->stage != POD_UP)
+        return (struct runtime_traffic){.is_busy = false};
+    if (pod->open_requests == NULL)
+        pod->open_requests = MEM_NEW(struct open_requests);
+    if (drain_idle_ms == 0)
+        return survey_traffic(pod);
+    const uint32_t own_ms = pod->spec.idle_connection_ms;
+    pod->open_requests->measured_ms = uv_now(runtime->loop);
+    return (struct runtime_traffic){true,
+                                    !measure_requests(pod, own_ms > 0 ? own_ms : drain_idle_ms)};
 }
 
 void open_requests_free(struct open_requests *requests)
