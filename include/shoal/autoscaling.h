@@ -11,6 +11,7 @@
 #ifndef SHOAL_AUTOSCALING_H
 #define SHOAL_AUTOSCALING_H
 
+#include "effect/pod_use.h"
 #include "service/on_demand.h"
 #include "shoal/core.h"
 
@@ -42,5 +43,9 @@ bool core_may_wake(const struct core *core, const struct services *services,
 typedef void (*core_scrape_visit)(void *context, const uint8_t pod_uid[static 16],
                                   const json_t *identifier, uint64_t hash);
 void core_each_scrape(const struct core *core, core_scrape_visit visit, void *context);
+
+/* Visits the local pods for which the core needs an EVENT_POD_USE every POD_USE_INTERVAL_MS.
+ * `visit` must not step the core. O(local pods). */
+void core_each_watched_pod(const struct core *core, pod_watch_visit visit, void *context);
 
 #endif

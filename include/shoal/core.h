@@ -141,6 +141,7 @@ enum event_kind {
     EVENT_VOLUME,         /* `volume` concerns a volume or replica (effect/replica_task.h). */
     EVENT_SHUTDOWN,       /* The host is shutting down (shoal/shutdown.h). */
     EVENT_CANARY,   /* `canary` counts failed requests of an Ingress (effect/canary_errors.h). */
+    EVENT_POD_USE,  /* `pod_use` describes a watched pod (shoal/autoscaling.h). */
     EVENT_EVICTION, /* A client's `eviction` was allowed (shoal/evictions.h). */
     EVENT_ALERTS,   /* `alerts` is the result of a scan or request (alerts/alerts.h). */
     EVENT_ACME,     /* `acme` is the result of an EFFECT_ACME_CALL (acme/call.h). */
@@ -327,6 +328,7 @@ struct event {
         const struct floating_report *floating;
         const struct volume_event *volume;
         const struct canary_errors *canary;
+        const struct pod_use *pod_use;
         const struct eviction *eviction;
         const struct alerts_event *alerts;
         const struct acme_result *acme;

@@ -47,6 +47,7 @@
 #include "network/policies.h"
 #include "network/port_watch.h"
 #include "network/services.h"
+#include "pods/pod_watch.h"
 #include "pods/pods.h"
 #include "podspec/devices.h"
 #include "registry/registry.h"
@@ -268,6 +269,7 @@ static int open_workloads(struct agent *agent, struct error *error)
     services_open(agent);
     policies_open(agent);
     usage_open(agent);
+    pod_watch_open(agent);
     snapshots_open(agent);
     backups_open(agent);
     return 0;

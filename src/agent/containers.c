@@ -27,6 +27,7 @@
 #include "pods/configs.h"
 #include "pods/csi_volumes.h"
 #include "pods/pod_object.h"
+#include "pods/pod_watch.h"
 #include "pods/pods.h"
 #include "pods/secret_dir.h"
 #include "podspec/devices.h"
@@ -247,6 +248,7 @@ void containers_close(struct agent *agent)
     if (runtime_pods_count(agent->runtime) == 0 && !forwards(agent))
         tear_down(agent);
     runtime_close(agent->runtime);
+    pod_watch_close(agent);
     pods_close(agent);
     csi_node_close(agent);
     device_scan_close_plugins(agent);

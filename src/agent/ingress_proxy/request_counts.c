@@ -110,14 +110,15 @@ static void start_period(struct entry *entry)
 
 static struct request_delta delta_of(const struct entry *entry)
 {
-    return (struct request_delta){.ingress = entry->key,
-                                  .service = entry->service,
-                                  .finished_count = requests_of(entry) - entry->seen_count,
-                                  .open_ms = entry->open_ms - entry->seen_open_ms,
-                                  .open_count = entry->open_count,
-                                  .is_active = entry->open_count > 0 ||
-                                               entry->open_ms != entry->seen_open_ms ||
-                                               entry->admitted_count != entry->seen_admitted_count};
+    return (struct request_delta){
+        .ingress = entry->key,
+        .service = entry->service,
+        .finished_count = requests_of(entry) - entry->seen_count,
+        .admitted_count = entry->admitted_count - entry->seen_admitted_count,
+        .open_ms = entry->open_ms - entry->seen_open_ms,
+        .open_count = entry->open_count,
+        .is_active = entry->open_count > 0 || entry->open_ms != entry->seen_open_ms ||
+                     entry->admitted_count != entry->seen_admitted_count};
 }
 
 static bool apply_frame(struct request_counts *counts, const struct ingress_frame *frame)

@@ -20,7 +20,7 @@ void request_counts_each(const struct request_counts *counts, api_requests_visit
 /* The requests of one route since the last `request_counts_each_delta`. */
 struct request_delta {
     const char *ingress, *service; /* Both have the form "namespace/name". */
-    uint64_t finished_count;
+    uint64_t finished_count, admitted_count;
     uint64_t open_ms;    /* The sum of the times that admitted requests were open. */
     uint32_t open_count; /* Admitted requests that are open now. */
     bool is_active;      /* An admitted request was open. */

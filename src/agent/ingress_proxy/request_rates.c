@@ -33,6 +33,9 @@ void request_rates_add(void *user, const struct request_delta *delta)
     struct wire_request_rate rate = {
         .requests_milli = saturate_u32(delta->finished_count * 1000000 / rates->elapsed_ms),
         .concurrent_milli = saturate_u32(delta->open_ms * 1000 / rates->elapsed_ms)};
+    if (delta->finished_count > delta->admitted_count)
+        rate.rejected_milli = saturate_u32((delta->finished_count - delta->admitted_count) *
+                                           1000000 / rates->elapsed_ms);
     if (delta->is_active && rate.concurrent_milli == 0)
         rate.concurrent_milli = 1;
     add_rate(rates, MODEL_KIND_INGRESS, delta->ingress, &rate);
@@ -67,6 +70,7 @@ void request_rates_add_up(struct request_rates *rates)
             continue;
         }
         last->requests_milli = saturate_u32((uint64_t)last->requests_milli + next->requests_milli);
+        last->rejected_milli = saturate_u32((uint64_t)last->rejected_milli + next->rejected_milli);
         last->concurrent_milli =
             saturate_u32((uint64_t)last->concurrent_milli + next->concurrent_milli);
     }

@@ -115,10 +115,8 @@ static bool has_source(struct agent *agent, struct agent_pod *pod, const char *n
                                               .source = description});
 }
 
-/* Returns true if all images are available under their pull policies. Otherwise `ret_wait`
- * describes the pull in progress or the failure. */
-static bool all_are_available(struct agent *agent, struct agent_pod *pod,
-                              const struct podspec *podspec, struct pulls_wait *ret_wait)
+bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct podspec *podspec,
+                      struct pulls_wait *ret_wait)
 {
     const struct model_pod *spec = &podspec->spec;
     size_t containers_count = spec->init_containers_count + spec->containers_count;
@@ -141,10 +139,18 @@ static bool all_are_available(struct agent *agent, struct agent_pod *pod,
         else if (volume->kind == MODEL_VOLUME_SOURCE)
             ready = has_source(agent, pod, spec->namespace_name, volume->source) && ready;
     }
-    ready = step_files_are_available(agent, pod, spec, &wait) && ready;
-    if (!ready && wait.reason[0] == '\0')
-        pulls_describe(pod, &wait);
     *ret_wait = wait;
+    return ready;
+}
+
+/* If it returns false, `ret_wait` describes the pull in progress or the failure. */
+static bool all_are_available(struct agent *agent, struct agent_pod *pod,
+                              const struct podspec *podspec, struct pulls_wait *ret_wait)
+{
+    bool ready = pod_images_fetch(agent, pod, podspec, ret_wait);
+    ready = step_files_are_available(agent, pod, &podspec->spec, ret_wait) && ready;
+    if (!ready && ret_wait->reason[0] == '\0')
+        pulls_describe(pod, ret_wait);
     return ready;
 }
 

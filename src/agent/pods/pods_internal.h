@@ -13,6 +13,9 @@ struct pods {
     uv_timer_t gang_timer;    /* Runs while a pod waits for the other ranks of its gang. */
     uv_timer_t unmount_timer; /* Runs while a stop waits for CSI volumes to be unmounted. */
 
+    uv_timer_t watch_timer;
+    LIST_HEAD(, update_fetch) updates;
+
     uv_timer_t configs_timer;
     struct writing *configs_job; /* The job that is writing a pod's files, or NULL. */
     bool configs_changed;        /* Set if anything changed since the last pass began. */

@@ -179,6 +179,19 @@ struct pod_size {
     uint64_t cpu_milli, memory_bytes, extended_count;
 };
 
+/* A *model* requests devices, and an autoscaler scales it to zero and back on requests. Its pods
+ * yield their devices (proto/placement.md 10.1). */
+struct yielding {
+    bool is_model;
+    bool has_yielded;            /* A local pod has, and the count is not lowered yet. */
+    uint32_t spare_count;        /* The pods whose devices a Job may take. */
+    wall_ms_t requested_wall_ms; /* Since when requests have waited for its first pod; or 0. */
+    bool has_pod;                /* A pod has a node, but may still wait for its victims. */
+    /* Until then, later requests leave this node's victims to it, if `can_run_here` is set. */
+    boot_ms_t precedes_until_boot_ms;
+    bool can_run_here;
+};
+
 struct control_workload {
     /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */
     uint32_t attempt_bytes;
@@ -253,6 +266,9 @@ struct control_workload {
     boot_ms_t stable_save_boot_ms;      /* When this node writes the record of `stable`, or 0. */
     struct control_deaths deaths;
     struct respread respread;
+    struct yielding yielding;
+    bool has_devices;
+    bool resumes;           /* It is a Job that counts no failure for a preempted pod. */
     uint32_t toleration_s;  /* How long pods wait for an unreachable node (pods/unreachable.h). */
     struct once_state once; /* Only for run-once workloads. */
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
@@ -299,6 +315,21 @@ enum control_pod_state {
     POD_REMOVING, /* Both finished and stopping. */
 };
 
+/* See pods/use.c. Each time is 0 until it is known. */
+struct pod_turn {
+    boot_ms_t started_boot_ms, began_boot_ms, used_boot_ms;
+    bool has_yielded;
+    bool is_drained; /* It is terminating, and had no open request at the last report. */
+    boot_ms_t finish_until_boot_ms;
+};
+
+/* The template that must be fetched before the pod stops for it. Its message says so meanwhile. */
+#define UPDATE_MESSAGE "the update waits for its data: "
+struct pod_update {
+    uint64_t wanted_hash, fetched_hash;
+    boot_ms_t shown_boot_ms;
+};
+
 struct control_pod {
     RB_ENTRY(control_pod) by_uid;
     RB_ENTRY(control_pod) of_workload;
@@ -342,6 +373,8 @@ struct control_pod {
     uint8_t selected_uid[16];
     uint64_t selected_hlc;
     struct once_pod once;
+    struct pod_turn turn;
+    struct pod_update update;
     /* When the pod first ran under a taint that it tolerates only for a while; 0 if there is no
      * such taint. */
     boot_ms_t tainted_boot_ms;
@@ -371,6 +404,12 @@ static inline bool pod_is_stopping(const struct control_pod *pod)
 static inline bool pod_is_active(const struct control_pod *pod)
 {
     return pod->state == POD_ASSIGNED || pod->state == POD_STARTED;
+}
+
+/* Returns how long a terminating pod may wait for its open requests before its grace period. */
+static inline uint64_t pod_finish_ms_max(const struct control_pod *pod)
+{
+    return !pod->workload->yielding.is_model ? 0 : pod->grace_ms > 30000 ? pod->grace_ms : 30000;
 }
 
 /* See lifecycle/leases.c. */
@@ -480,6 +519,7 @@ struct control {
     struct balance balance;
     bool may_await; /* Some workload's pods wait, or used to wait, for unreachable nodes. */
     int32_t lowest_priority; /* Of all pods that this agent has seen; at most 0. */
+    bool has_models;         /* This agent has seen one; see `struct yielding`. */
     struct place_queue *queue;
     boot_ms_t queue_due_boot_ms;
     size_t members_count; /* As of the last run. */

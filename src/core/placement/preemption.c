@@ -11,6 +11,8 @@ bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b)
         return a->protected_count < b->protected_count;
     if (a->highest_priority != b->highest_priority)
         return a->highest_priority < b->highest_priority;
+    if (a->turn_wall_ms != b->turn_wall_ms)
+        return a->turn_wall_ms < b->turn_wall_ms;
     return a->count < b->count;
 }
 
@@ -22,6 +24,8 @@ static int compare_occupants(const void *left, const void *right)
         return a->is_protected ? -1 : 1;
     if (a->priority != b->priority)
         return a->priority > b->priority ? -1 : 1;
+    if (a->turn_wall_ms != b->turn_wall_ms)
+        return a->turn_wall_ms > b->turn_wall_ms ? -1 : 1;
     if (a->created_wall_ms != b->created_wall_ms)
         return a->created_wall_ms < b->created_wall_ms ? -1 : 1;
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid));
@@ -71,8 +75,10 @@ bool place_choose_victims(const uint64_t *capacity, const uint64_t *requested, s
             continue;
         ret_cost->count++;
         ret_cost->protected_count += occupant->is_protected;
-        if (occupant->priority > ret_cost->highest_priority)
+        if (occupant->priority > ret_cost->highest_priority) {
             ret_cost->highest_priority = occupant->priority;
+            ret_cost->turn_wall_ms = occupant->turn_wall_ms;
+        }
     }
     return true;
 }

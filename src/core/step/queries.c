@@ -2,6 +2,7 @@
 
 #include "controllers/finished.h"
 #include "controllers/gangs.h"
+#include "controllers/pod_use.h"
 #include "controllers/priority.h"
 #include "controllers/queue_report.h"
 #include "controllers/quota_usage.h"
@@ -318,6 +319,11 @@ bool core_may_wake(const struct core *core, const struct services *services,
                    const struct waking_connection *connection)
 {
     return services_may_wake(services, core->store, connection);
+}
+
+void core_each_watched_pod(const struct core *core, pod_watch_visit visit, void *context)
+{
+    control_each_watched_pod(core->control, visit, context);
 }
 
 void core_each_scrape(const struct core *core, core_scrape_visit visit, void *context)

@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "controllers/canaries.h"
 #include "controllers/changes.h"
+#include "controllers/pod_use.h"
 #include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
@@ -206,6 +207,8 @@ static void report_to_controllers(struct core *core, const struct event *event)
         control_report_usage(core->control, &view, event->usage, output);
     else if (event->kind == EVENT_ADMIT_RESPONSE)
         control_on_admit_response(core->control, &view, event->admitted, output);
+    else if (event->kind == EVENT_POD_USE)
+        control_report_pod_use(core->control, &view, event->pod_use, output);
     else if (event->kind == EVENT_VOLUME)
         control_volume_event(core->control, &view, event->volume);
     else
@@ -387,6 +390,7 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_ADMIT_RESPONSE:
     case EVENT_VOLUME:
     case EVENT_CANARY:
+    case EVENT_POD_USE:
         report_to_controllers(core, event);
         return;
     case EVENT_PROBLEM:

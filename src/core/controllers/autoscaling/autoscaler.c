@@ -118,7 +118,7 @@ static bool report_autoscaler(void *context, const struct store_object *object)
         JSON_ARRAY_FOREACH (metric, member(json, "spec", "metrics"))
             report_gauges(reporter, node, &target, metric_gauge_hash(metric));
         if (report_rates(reporter, node, object, member(json, "spec", "metrics")))
-            autoscaler_wake(ctx, object, target.object);
+            autoscaler_wake(ctx, object, target.object, reporter->usage->rates[0].is_early);
         scale_target_fini(&target);
     }
     return true;
@@ -242,6 +242,12 @@ static struct scaling_spec spec_of(const json_t *json)
 
 /* ---- Deciding */
 
+static bool is_model(const struct object_view *view, const struct scale_target *target)
+{
+    const struct control_workload *workload = workload_find(view->control, target->object->uid);
+    return workload != NULL && workload->yielding.is_model;
+}
+
 /* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
  * down. As in Kubernetes, it is a failure only if it does that, or if no metric is known. */
 static uint32_t propose(const struct object_view *view, const json_t *metrics,
@@ -249,8 +255,11 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
                         const struct scaling_spec *scaling, uint32_t current, bool is_unready,
                         struct decision *decision)
 {
-    const struct metric_context ctx = {
-        .view = view, .target = target, .workload = workload, .replicas = current};
+    const struct metric_context ctx = {.view = view,
+                                       .target = target,
+                                       .workload = workload,
+                                       .replicas = current,
+                                       .is_model = is_model(view, target)};
     int64_t most = -1;
     JSON_ARRAY_FOREACH (metric, metrics) {
         struct metric_value value;
@@ -274,6 +283,7 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
         }
         (void)json_array_append_new(decision->metrics, value.shown);
     }
+    decision->is_unused = most == 0;
     if (most >= current)
         decision->cause = NULL;
     return decision->cause != NULL || most < 0 ? current : (uint32_t)most;
@@ -316,6 +326,21 @@ static const char *reason_of(uint32_t replicas, uint32_t current)
                                 : "pod usage matches the target";
 }
 
+/* A model keeps its place among the waiting ones until it serves. One that has neither a pod nor a
+ * request stops waiting, once the reports have had time to arrive. */
+static void decide_for_model(const struct object_view *view, const struct scale_target *target,
+                             const struct target_readiness *readiness, struct decision *decision)
+{
+    const wall_ms_t requested_wall_ms =
+        decision_requested(workload_decision(view->store, target->object->key));
+    if (readiness->ready_node != 0)
+        return;
+    if (decision->is_unused && !readiness->has_unready && is_coordinator(view) &&
+        view->now.wall_ms - requested_wall_ms >= SCALING_STEP_MS)
+        decision->replicas = 0;
+    decision->requested_wall_ms = decision->replicas > 0 ? requested_wall_ms : 0;
+}
+
 static void decide(const struct object_view *view, const struct object_writer *writer,
                    const json_t *json, const struct scale_target *target,
                    const struct model_workload *workload)
@@ -343,6 +368,8 @@ static void decide(const struct object_view *view, const struct object_writer *w
         proposal = 1;
     decision.replicas = scaling_decide(history, &scaling, view->now.boot_ms, current, proposal);
     decision.limit = history->limit;
+    if (is_model(view, target) && scaling.replicas_min == 0)
+        decide_for_model(view, target, &readiness, &decision);
     if (decision.reason[0] == '\0')
         decision.reason = reason_of(decision.limit != NULL ? proposal : decision.replicas, current);
     if (decision.replicas == 0)

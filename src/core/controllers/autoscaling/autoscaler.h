@@ -10,9 +10,11 @@ struct decision {
     uint32_t replicas;
     uint32_t from_replicas; /* The count of a custom object before the decision; otherwise 0. */
     const char *reason;
-    const char *limit; /* See `struct scaling_history`. */
-    json_t *metrics;   /* The metrics as shown to users; may be NULL. */
-    uint64_t node;     /* See `model_decided_node`. */
+    const char *limit;           /* See `struct scaling_history`. */
+    json_t *metrics;             /* The metrics as shown to users; may be NULL. */
+    uint64_t node;               /* See `model_decided_node`. */
+    wall_ms_t requested_wall_ms; /* See `struct yielding`. */
+    bool is_unused;              /* All metrics that are known are 0. It is not stored. */
     /* The type of a metric without which the autoscaler cannot work, and a MODEL_CAUSE; or NULL. */
     const char *failed_type, *cause;
 };
@@ -23,9 +25,18 @@ void decision_write(const struct object_writer *writer, const struct store_objec
                     const struct store_object *target, const struct decision *decision,
                     uint32_t current);
 
-/* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. */
+/* decisions.c: returns the `requested_wall_ms` of a stored decision. */
+wall_ms_t decision_requested(struct bytes body);
+
+/* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early` is that of
+ * the report. */
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
-                     const struct store_object *target);
+                     const struct store_object *target, bool is_early);
+/* wake.c: updates `workload->yielding`, and lowers the count of a model that has yielded. */
+void autoscaler_follow_model(const struct reconcile_context *ctx,
+                             struct control_workload *workload);
+/* wake.c: if the key is an autoscaler's, schedules the workloads that it may make models. */
+void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 /* wake.c: deletes a decision of 0 that the autoscaler made for an object that `reference` no longer
  * names, because nothing could wake that object. Returns true if it has written. */
 bool autoscaler_release(const struct object_view *view, const struct object_writer *writer,

@@ -7,6 +7,7 @@
 #include "base/memory_auto.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
@@ -69,12 +70,20 @@ static json_t *decision_spec(const struct decision *decision, struct bytes targe
                   earlier = field_number(before, "spec.basis", 0);
     const int64_t basis = earlier > known && earlier >= MODEL_BASIS_ORDERED_MIN ? earlier : known;
     (void)snprintf(node, sizeof(node), "%016" PRIx64, decision->node);
-    return json_pack("{s:I, s:I, s:s, s:O*, s:s*, s:o*, s:s*}", "replicas",
-                     (json_int_t)decision->replicas, is_custom ? "fromReplicas" : "basis",
-                     (json_int_t)(is_custom ? decision->from_replicas : basis), "reason",
-                     decision->reason, "currentMetrics", decision->metrics, "node",
-                     decision->node != 0 ? node : NULL, "failure",
-                     decision_failure(decision, before, now_wall_ms), "limit", decision->limit);
+    return json_pack(
+        "{s:I, s:I, s:s, s:O*, s:s*, s:o*, s:s*, s:o*}", "replicas", (json_int_t)decision->replicas,
+        is_custom ? "fromReplicas" : "basis",
+        (json_int_t)(is_custom ? decision->from_replicas : basis), "reason", decision->reason,
+        "currentMetrics", decision->metrics, "node", decision->node != 0 ? node : NULL, "failure",
+        decision_failure(decision, before, now_wall_ms), "limit", decision->limit, "requested",
+        decision->requested_wall_ms != 0 ? json_integer((json_int_t)decision->requested_wall_ms)
+                                         : NULL);
+}
+
+wall_ms_t decision_requested(struct bytes body)
+{
+    json_auto_t *json = slice_parse(slice_member(slice_from_member(body, "spec"), "requested"));
+    return (wall_ms_t)json_integer_value(json);
 }
 
 static bool differ_at(const json_t *a, const json_t *b, const char *path)
@@ -89,6 +98,7 @@ static bool needs_refresh(const struct control_view *view, uint64_t before_hlc,
 {
     return differ_at(before, after, "spec.replicas") || differ_at(before, after, "spec.basis") ||
            differ_at(before, after, "spec.failure") || differ_at(before, after, "spec.limit") ||
+           differ_at(before, after, "spec.requested") ||
            differ_at(before, after, "metadata.ownerReferences") ||
            (differ_at(before, after, "spec.currentMetrics") &&
             store_written_wall_ms(view->store, view->now, before_hlc) + SHOW_AGAIN_MS <=

@@ -189,6 +189,12 @@ void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
     uint64_t wanted = 0, pods = ctx->replicas > 0 ? ctx->replicas : 1;
     bool heard = counted != NULL && autoscalers_rate_of(ctx->view->autoscalers, counted->uid,
                                                         ctx->view->now.boot_ms, &load);
+    /* A model displaces other pods, so rejected requests add no replica. Neither do those that it
+     * served before it yielded. */
+    if (ctx->is_model && ctx->replicas == 0)
+        load = (struct request_load){.requests_milli = 0};
+    else if (ctx->is_model)
+        load.requests_milli -= min_u64(load.rejected_milli, load.requests_milli);
     uint64_t milli = strcmp(field_text(object, "metric.name"), MODEL_METRIC_CONCURRENCY) == 0
                          ? load.concurrent_milli
                          : load.requests_milli;

@@ -15,6 +15,7 @@ struct metric_context {
     const struct scale_target *target;
     const struct model_workload *workload; /* The first of `target`; zeroed if it has none. */
     uint32_t replicas;                     /* The current replica count. */
+    bool is_model;                         /* See `struct yielding`. */
 };
 
 struct metric_value {

@@ -143,6 +143,8 @@ static void record_rate(struct autoscalers *autoscalers, uint64_t node,
     }
     if (!rate->is_early || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
         entry->rate.requests_milli = rate->requests_milli;
+    if (!rate->is_early)
+        entry->rate.rejected_milli = rate->rejected_milli;
     if (!rate->is_early || rate->concurrent_milli > entry->rate.concurrent_milli)
         entry->rate.concurrent_milli = rate->concurrent_milli;
     entry->received_boot_ms = now_boot_ms;
@@ -211,6 +213,7 @@ bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t ob
             continue;
         heard = true;
         ret_load->requests_milli += entry->rate.requests_milli;
+        ret_load->rejected_milli += entry->rate.rejected_milli;
         ret_load->concurrent_milli += entry->rate.concurrent_milli;
     }
     return heard;

@@ -26,6 +26,7 @@ struct metric_sample {
 
 struct request_load {
     uint64_t requests_milli;   /* Thousandths of a request per second. */
+    uint64_t rejected_milli;   /* The part of them that the proxies rejected. */
     uint64_t concurrent_milli; /* Thousandths of an open request. */
 };
 

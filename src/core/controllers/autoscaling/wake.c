@@ -4,38 +4,189 @@
 #include <string.h>
 
 #include "autoscaler.h"
+#include "base/ascii.h"
+#include "base/json_foreach.h"
+#include "base/minmax.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "scale_target.h"
 #include "writes/writer.h"
 
-void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
-                     const struct store_object *target)
+/* Writes a decision on any node. It keeps the metrics that users see. */
+static void override_decision(const struct reconcile_context *ctx,
+                              const struct store_object *autoscaler,
+                              const struct store_object *target, struct decision decision)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *before =
-        model_decision_key(target->key, key) ? store_object(ctx->view->store, key) : NULL;
-    /* A node that is not synchronized could overwrite a higher count. */
-    if (before == NULL || !model_is_idle(before->body, target->body) || !ctx->view->may_heal)
-        return;
-    const struct decision decision = {
-        .replicas = 1,
-        .reason = "a request has arrived",
-        .metrics =
-            slice_parse(slice_member(slice_from_member(before->body, "spec"), "currentMetrics")),
-        .node = model_decided_node(before->body)};
+    const struct bytes before = workload_decision(ctx->view->store, target->key);
     struct object_outcome outcome = {.failed = false};
     struct object_writer writer = {
         .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
+    decision.metrics =
+        slice_parse(slice_member(slice_from_member(before, "spec"), "currentMetrics"));
     memcpy(writer.uid, autoscaler->uid, sizeof(writer.uid));
     if (model_key_parse(autoscaler->key, &writer.key))
-        decision_write(&writer, autoscaler, target, &decision, 0);
+        decision_write(&writer, autoscaler, target, &decision, UINT32_MAX);
     json_decref(decision.metrics);
+}
+
+struct model_pods {
+    uint32_t active_count, started_count, spare_count;
+};
+
+static bool count_model_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct model_pods *pods = context;
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        return true;
+    pods->active_count++;
+    pods->started_count += assignment->state != WIRE_ASSIGNMENT_STATE_INTENT;
+    pods->spare_count += assignment->turn == WIRE_TURN_SPARE;
+    return true;
+}
+
+static struct model_pods count_model_pods(const struct store *store, const uint8_t uid[static 16])
+{
+    struct model_pods pods = {.active_count = 0};
+    store_each_assignment_of(store, uid, count_model_pod, &pods);
+    return pods;
+}
+
+void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
+                     const struct store_object *target, bool is_early)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct control_workload *workload = workload_find(ctx->control, target->uid);
+    const bool is_model = workload != NULL && workload->yielding.is_model;
+    const struct bytes before = workload_decision(ctx->view->store, target->key);
+    /* A node that is not synchronized could overwrite a higher count. A periodic report also has
+     * the requests that a model served before it yielded. */
+    if (!model_decision_key(target->key, key) || !ctx->view->may_heal || (is_model && !is_early))
+        return;
+    const bool lacks_pod = is_model && decision_requested(before) == 0 &&
+                           count_model_pods(ctx->view->store, target->uid).active_count == 0;
+    if (!lacks_pod && !model_is_idle(before, target->body))
+        return;
+    const struct decision decision = {
+        .replicas = (uint32_t)max_u64(1, model_effective_replicas(before, target->body)),
+        .reason = "a request has arrived",
+        .requested_wall_ms = is_model ? ctx->view->now.wall_ms : 0,
+        .node = model_decided_node(before)};
+    override_decision(ctx, autoscaler, target, decision);
     /* Send the decision straight to the node that will act on it, ahead of gossip. */
     if (member_of(ctx->view, decision.node) != NULL)
         ctx->output->send_offers(ctx->output->context, decision.node, key, NULL, 0, false);
+}
+
+static bool wakes_on_requests(const json_t *spec)
+{
+    if (strcmp(field_text(spec, "behavior.scaleDown.selectPolicy"), "Disabled") == 0)
+        return false;
+    JSON_ARRAY_FOREACH (metric, json_object_get(spec, "metrics"))
+        if (json_object_get(metric, "object") != NULL && !model_metric_needs_adapter(metric))
+            return true;
+    return false;
+}
+
+struct model_search {
+    const struct store *store;
+    const struct control_workload *workload;
+    const struct store_object *autoscaler;
+};
+
+static bool find_waking_autoscaler(void *context, const struct store_object *autoscaler)
+{
+    struct model_search *search = context;
+    if (!model_spec_is_zero(autoscaler->body, "minReplicas") ||
+        !model_json_contains(autoscaler->body, strrchr(search->workload->key, '/') + 1, 0))
+        return true;
+    json_auto_t *spec = slice_parse(slice_member(autoscaler->body, "spec"));
+    const struct store_object *target = scale_reference_find(
+        search->store, autoscaler, json_object_get(spec, "scaleTargetRef"), "apps/v1");
+    if (target != NULL && memcmp(target->uid, search->workload->uid, sizeof(target->uid)) == 0 &&
+        model_stored_replicas(target->body) > 0 && wakes_on_requests(spec))
+        search->autoscaler = autoscaler;
+    return search->autoscaler == NULL;
+}
+
+/* Returns the autoscaler that makes the workload a model, or NULL. One that is older than its
+ * target may have made no decision yet. */
+static const struct store_object *autoscaler_of_model(const struct store *store,
+                                                      const struct control_workload *workload)
+{
+    struct model_search search = {store, workload, NULL};
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!workload->spec_valid || workload->terminating || !workload->has_devices ||
+        !model_key_kind(workload->key)->scalable)
+        return NULL;
+    const struct bytes decision = workload_decision(store, workload->key);
+    const struct store_object *owner =
+        decision.size_bytes > 0 && model_owners_of(decision, owners) > 0
+            ? store_object_by_uid(store, owners[0].uid)
+            : NULL;
+    if (owner != NULL)
+        (void)find_waking_autoscaler(&search, owner);
+    else
+        store_each_object(store,
+                          model_key_prefix(&model_kind_horizontalpodautoscaler,
+                                           workload->spec->namespace_name, prefix),
+                          find_waking_autoscaler, &search);
+    return search.autoscaler;
+}
+
+void autoscaler_follow_model(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    struct control *control = ctx->control;
+    const struct store *store = ctx->view->store;
+    const struct store_object *autoscaler = autoscaler_of_model(store, workload);
+    const struct yielding before = workload->yielding;
+    workload->yielding = (struct yielding){.is_model = autoscaler != NULL};
+    if (autoscaler == NULL)
+        return;
+    if (!control->has_models)
+        workloads_schedule_unsettled(control, 0); /* Jobs may now have victims. */
+    control->has_models = true;
+    const struct model_pods pods = count_model_pods(store, workload->uid);
+    workload->yielding.has_pod = pods.active_count > 0;
+    workload->yielding.spare_count = pods.spare_count;
+    if (pods.spare_count > before.spare_count) {
+        place_queue_victims_changed(control->queue);
+        queue_schedule(control, ctx->view->now.boot_ms);
+    }
+    if (before.has_yielded && pods.active_count < workload->spec->replicas) {
+        override_decision(ctx, autoscaler, store_object_by_uid(store, workload->uid),
+                          (struct decision){.replicas = pods.active_count,
+                                            .reason = "a pod has yielded its devices",
+                                            .node = control->config.node});
+    } else if (pods.started_count == 0) {
+        workload->yielding.requested_wall_ms =
+            decision_requested(workload_decision(store, workload->key));
+        workload->yielding.precedes_until_boot_ms = before.precedes_until_boot_ms;
+    }
+}
+
+void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parsed;
+    if (model_key_kind(key) != object_controller_autoscaler.kind || !model_key_parse(key, &parsed))
+        return;
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (!info->scalable)
+            continue;
+        for (struct control_workload *workload =
+                 workloads_from(control, model_key_prefix(info, parsed.namespace_name, prefix));
+             workload != NULL && string_has_prefix(workload->key, prefix);
+             workload = workloads_after(workload))
+            if (workload->has_devices)
+                workload_schedule(control, workload, now_boot_ms);
+    }
 }
 
 struct abandoned {

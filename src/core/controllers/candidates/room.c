@@ -58,9 +58,12 @@ struct place_workload room_workload(const struct control_view *view,
                                     const struct model_workload *spec)
 {
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const wall_ms_t requested_wall_ms = workload->yielding.requested_wall_ms;
     return (struct place_workload){.uid = workload->uid,
                                    .namespace_name = spec->namespace_name,
-                                   .created_wall_ms = object != NULL ? object->created_wall_ms : 0,
+                                   .created_wall_ms = requested_wall_ms != 0 ? requested_wall_ms
+                                                      : object != NULL ? object->created_wall_ms
+                                                                       : 0,
                                    .hlc = workload->hlc,
                                    .is_batch = place_is_batch(spec),
                                    .requests = &spec->requests};
@@ -92,6 +95,7 @@ struct place_demand room_demand(const struct control_view *view,
             ? (struct model_priority){.value = workload->priority, .preempts = workload->preempts}
             : control_priority(view->store, spec->priority_class);
     const bool is_lost = workload->controller->per_node ||
+                         workload->yielding.requested_wall_ms != 0 ||
                          (!place_is_batch(spec) && workload->slots[ordinal].was_assigned &&
                           !has_outgrown(workload, spec));
     return (struct place_demand){

@@ -63,15 +63,27 @@ void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16]
     workload_schedule(control, pod->workload, pod->drained_boot_ms);
 }
 
+/* A model finishes its requests, unless its pod was deleted or evicted. An agent that has restarted
+ * no longer knows which pods have yielded. */
+static bool awaits_requests(const struct reconcile_context *ctx, struct control_pod *pod,
+                            const struct wire_assignment *assignment)
+{
+    if (pod->turn.finish_until_boot_ms == 0)
+        pod->turn.finish_until_boot_ms = ctx->view->now.boot_ms + pod_finish_ms_max(pod);
+    return pod->workload->yielding.is_model && !pod->turn.is_drained && !ctx->view->leaving &&
+           (!pod->disrupted || pod->turn.has_yielded || assignment->adopted) &&
+           lease_spare_ms(ctx, pod) > 0 &&
+           !workload_has_reached(ctx, pod->workload, pod->turn.finish_until_boot_ms);
+}
+
 void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     WORKLOAD_PODS_FOREACH (pod, workload) {
         const struct wire_assignment *assignment = pod_assignment(ctx, pod);
         if (pod->drained_boot_ms == BOOT_MS_NEVER || assignment == NULL)
             continue;
-        if (pod->drained_boot_ms <= ctx->view->now.boot_ms)
+        if (workload_has_reached(ctx, workload, pod->drained_boot_ms) &&
+            !awaits_requests(ctx, pod, assignment))
             stop(ctx, pod, assignment);
-        else
-            workload_schedule(ctx->control, workload, pod->drained_boot_ms);
     }
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "autoscaling/autoscaler.h"
 #include "base/assert.h"
 #include "claims/matching.h"
 #include "control_internal.h"
@@ -218,6 +219,7 @@ void control_object_written(struct control *control, const struct store *store, 
     }
     owned_note(&control->tasks, key, object);
     readiness_key_changed(control, key, now.boot_ms);
+    autoscaler_changed(control, key, now.boot_ms);
     if (model_decision_target(key, target)) {
         workloads_rescaled(control, target, now.boot_ms);
         mark_key(&marking, target);

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "autoscaling/autoscaler.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
 #include "model/object/finalizers.h"
@@ -283,6 +284,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     workload->awaits_capacity = false;
     ctx->control->reconciles_count++;
     workload_refresh(ctx, workload);
+    autoscaler_follow_model(ctx, workload);
     affinity_refresh(ctx, workload);
     retention_load_stable(ctx->view->store, workload);
     note_healing(ctx, workload);

@@ -107,6 +107,25 @@ static bool can_be_replaced(const struct surplus_check *check, const struct pod_
     return false;
 }
 
+/* A model or a pod with sources serves until this node has its replacement's data. The template
+ * does not show which images a webhook will choose. */
+static bool awaits_data(const struct surplus_check *check, const struct pod_info *own,
+                        struct control_pod *pod)
+{
+    const struct control_workload *workload = check->workload;
+    const struct control_member *self = member_of(check->ctx->view, own->node);
+    if ((!workload->yielding.is_model && workload->spec->sources_count == 0) || !own->ready ||
+        pod->workload != workload || workload->controller->runs_to_completion || self == NULL ||
+        check->ctx->view->pressure != NULL ||
+        place_eligible(workload->spec, self->record) != PLACE_ELIGIBLE)
+        return false;
+    const struct wire_assignment *assignment = pod_assignment(check->ctx, pod);
+    if (assignment == NULL || assignment->mutation != 0)
+        return false;
+    pod->update.wanted_hash = workload->template_hash;
+    return pod->update.fetched_hash != workload->template_hash;
+}
+
 /* Returns false while an unwanted pod has to stay. */
 static bool may_stop_now(const struct surplus_check *check, const struct pod_info *own,
                          struct control_pod *pod)
@@ -121,6 +140,8 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
             ctx, workload, pod->unwanted_boot_ms + stretched_ms(ctx->view, EXCESS_DELAY_MS));
     if (pod->state == POD_ASSIGNED || (check->slot->serves && check->slot->kept != own))
         return true;
+    if (awaits_data(check, own, pod))
+        return false;
     /* The slot goes down, so its replacement must be able to start. */
     return !ctx->view->leaving && can_be_replaced(check, own) &&
            (ctx->view->may_heal || !workload->controller->per_node) &&

@@ -21,6 +21,10 @@
 #define PREEMPT_DELAY_MS 1000
 /* Interval between searches for the node where preemption costs the least. */
 #define RETRY_MS 2000
+/* The same while requests wait. They have no initial delay. */
+#define REQUESTED_RETRY_MS 200
+/* A requested model that finds victims for this long, but gets no node, holds up no others. */
+#define PRECEDENCE_MS 3000
 /* Only this many nodes of the preference list are compared, at about 30 microseconds each. */
 #define NODES_MAX 64
 /* Polling interval while the victims terminate. */
@@ -93,6 +97,8 @@ struct preemptor {
     size_t count, capacity;
     /* The result may change without an event: a profile is missing, or a decline will expire. */
     bool is_provisional;
+    struct yield_taker taker;
+    bool can_run_here; /* For a requested model: it would fit here once all turns are over. */
 };
 
 static struct preemptor preemptor_of(const struct reconcile_context *ctx,
@@ -108,6 +114,10 @@ static struct preemptor preemptor_of(const struct reconcile_context *ctx,
                                   .priority =
                                       control_priority(ctx->view->store, spec->priority_class),
                                   .demand = demand_of(&spec->requests)};
+    preemptor.taker = (struct yield_taker){
+        workload, preemptor.priority,
+        .benefits = yielding_benefits(ctx->control, workload) ||
+                    (pod_uid != NULL && workload->yielding.requested_wall_ms != 0)};
     affinity_find_pod(ctx->control, ctx->view, &pod, false, &preemptor.affinity);
     if (pod_uid == NULL)
         ctx->control->run_bytes +=
@@ -166,6 +176,8 @@ static bool add_occupant(void *context, const struct wire_assignment *assignment
                                              share_host_port(preemptor->spec, profile->spec)};
     if ((is_stopping || is_idle) && occupant->priority < preemptor->priority.value)
         occupant->priority = INT32_MIN;
+    else if (profile != NULL)
+        yielding_price(preemptor->ctx, &preemptor->taker, workload, assignment, occupant);
     memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
     take_amounts(&preemptor->demand, &assignment->requests, occupant->amounts);
     return true;
@@ -285,6 +297,7 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
 {
     preemptor_auto_t preemptor = preemptor_of(ctx, workload, workload->spec, demand->ordinal, NULL);
     uint64_t total = 0;
+    bool has_victims = workload->preempts && demand->priority > ctx->control->lowest_priority;
     for (size_t i = 0; i < demand->nodes_count && total < workload->vacancies_count; i++) {
         const struct control_member *member = member_of(ctx->view, demand->nodes[i]);
         uint64_t left[PLACE_AMOUNTS_MAX] = {0}, count = demand->traits.is_exclusive ? 1 : SLOTS_MAX;
@@ -295,12 +308,14 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
             for (size_t k = 0; k < preemptor.count; k++)
                 if (preemptor.occupants[k].priority >= demand->priority)
                     left[j] -= min_u64(left[j], preemptor.occupants[k].amounts[j]);
+                else
+                    has_victims |= preemptor.occupants[k].turn_wall_ms != 0;
             if (preemptor.demand.amounts[j] > 0)
                 count = min_u64(count, left[j] / preemptor.demand.amounts[j]);
         }
         total += is_off_limits(&preemptor, member->node) ? 0 : count;
     }
-    return total >= workload->vacancies_count;
+    return has_victims && total >= workload->vacancies_count;
 }
 
 /* ---- Choosing the node */
@@ -310,6 +325,15 @@ static bool is_resolvable(struct bytes reason)
 {
     return reason.size_bytes == 0 || bytes_have_prefix(reason, PLACE_SHORTAGE_PREFIX) ||
            bytes_have_prefix(reason, "host port") || bytes_have_prefix(reason, "podAntiAffinity");
+}
+
+static bool fits_after_turns(struct preemptor *preemptor, const struct control_member *member)
+{
+    struct place_cost price;
+    preemptor->taker.is_patient = true;
+    const bool fits = choose_victims(preemptor, member, &price);
+    preemptor->taker.is_patient = false;
+    return fits;
 }
 
 /* Returns the node where preemption costs the least. Returns 0 if preemption cannot help or is not
@@ -336,8 +360,11 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
         preemptor->is_provisional |= has_declined && node == ctx->control->config.node;
         if (has_declined || is_off_limits(preemptor, node) ||
             room_on_node(ctx->control, ctx->view, workload, preemptor->spec, ordinal, node)
-                .is_reserved ||
-            !choose_victims(preemptor, member_of(ctx->view, node), &price))
+                .is_reserved)
+            continue;
+        if (node == ctx->control->config.node && yielding_is_requested(workload))
+            preemptor->can_run_here = fits_after_turns(preemptor, member_of(ctx->view, node));
+        if (!choose_victims(preemptor, member_of(ctx->view, node), &price))
             continue;
         if (price.count == 0)
             return 0;
@@ -376,6 +403,18 @@ static bool victims_help_here(struct preemptor *preemptor)
                : is_resolvable(bytes_of_string(reason));
 }
 
+/* Keeps a requested model ahead of later ones, and has it search again soon. */
+static void note_request(const struct preemptor *preemptor, struct control_workload *workload,
+                         bool has_victims)
+{
+    const boot_ms_t now_boot_ms = preemptor->ctx->view->now.boot_ms;
+    struct yielding *yielding = &workload->yielding;
+    yielding->can_run_here = preemptor->can_run_here;
+    if (!has_victims || yielding->precedes_until_boot_ms == 0)
+        yielding->precedes_until_boot_ms = now_boot_ms + PRECEDENCE_MS;
+    workload_schedule(preemptor->ctx->control, workload, now_boot_ms + REQUESTED_RETRY_MS);
+}
+
 bool preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
                  const struct version *version, struct candidates *candidates, uint32_t ordinal,
                  boot_ms_t since_boot_ms)
@@ -384,30 +423,35 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     struct admission_record record;
     version_auto_t admitted = {.spec = NULL};
     candidates_auto_t own = {.found = false};
-    const bool may_outrank = workload->priority > control->lowest_priority ||
+    const bool benefits = yielding_benefits(control, workload);
+    const bool may_outrank = benefits || workload->priority > control->lowest_priority ||
                              version->spec != workload->spec || admission_is_required(workload);
-    if (!may_outrank || !ctx->view->may_heal || ctx->view->leaving || ctx->view->pressure != NULL ||
-        since_boot_ms == BOOT_MS_NEVER || is_assigned(ctx, workload, version->spec, ordinal))
+    if (!may_outrank || yielding_is_unused(workload) || !ctx->view->may_heal ||
+        ctx->view->leaving || ctx->view->pressure != NULL || since_boot_ms == BOOT_MS_NEVER ||
+        is_assigned(ctx, workload, version->spec, ordinal))
         return false;
-    if (ctx->view->now.boot_ms < since_boot_ms + PREEMPT_DELAY_MS) {
-        workload_schedule(control, workload, since_boot_ms + PREEMPT_DELAY_MS);
+    if (!workload_has_reached(ctx, workload,
+                              since_boot_ms +
+                                  (yielding_is_requested(workload) ? 0 : PREEMPT_DELAY_MS)))
         return false;
-    }
     if (!admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted))
         return false;
     const bool is_own = admitted.spec != NULL;
     const struct model_workload *spec = is_own ? admitted.spec : version->spec;
     const struct model_priority priority = control_priority(ctx->view->store, spec->priority_class);
-    if (!priority.preempts || priority.value <= control->lowest_priority)
+    if (!benefits && (!priority.preempts || priority.value <= control->lowest_priority))
         return false;
     preemptor_auto_t preemptor = preemptor_of(ctx, workload, spec, ordinal, NULL);
     const uint64_t node = cheapest_node(&preemptor, is_own ? &own : candidates, ordinal);
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, version->spec->template_hash);
+    if (yielding_is_requested(workload))
+        note_request(&preemptor, workload, node != 0);
     /* The queue reports when the nodes change, but only to the pods that are in it. */
-    if (node != 0 || preemptor.is_provisional ||
+    if (node != 0 || preemptor.is_provisional || preemptor.taker.has_met_turn ||
         (candidates->count + own.count > 0 && (vacancy == NULL || vacancy->entry == 0)))
         workload_schedule(control, workload, ctx->view->now.boot_ms + RETRY_MS);
     if (node == control->config.node && victims_help_here(&preemptor) &&
+        !(benefits && yielding_must_wait(ctx, workload)) &&
         pod_assign(ctx, workload, ordinal, version->spec->template_hash,
                    &(struct assign_options){.round = true, .preempts = true}))
         candidates_add_replica(candidates, control->config.node);
@@ -415,6 +459,12 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
 }
 
 /* ---- Preempting local pods */
+
+static void yield_pod(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    pod->turn.has_yielded = pod->workload->yielding.has_yielded = true;
+    pod_evict(ctx, pod, CAUSE_PREEMPTION, "yielded its devices to another workload");
+}
 
 /* Returns false if preemption would not help now. */
 static bool stop_victims(struct preemptor *preemptor, const struct control_member *self)
@@ -431,6 +481,8 @@ static bool stop_victims(struct preemptor *preemptor, const struct control_membe
             occupant->is_victim ? pod_find(ctx->control, occupant->pod_uid) : NULL;
         if (victim != NULL && pod_is_finished(victim))
             pod_release_kept(ctx, victim);
+        else if (victim != NULL && !pod_is_stopping(victim) && victim->workload->yielding.is_model)
+            yield_pod(ctx, victim);
         else if (victim != NULL && !pod_is_stopping(victim))
             pod_expel(ctx, victim, CAUSE_PREEMPTION, buf_text(&reason));
     }
@@ -455,6 +507,8 @@ static bool clear_node(const struct reconcile_context *ctx, struct control_pod *
     if (!pod->has_victims && stop_victims(&preemptor, self)) {
         pod->has_victims = true;
         pod->preempts_until_boot_ms = 0;
+    } else if (!pod->has_victims && preemptor.taker.benefits && preemptor.taker.has_met_model) {
+        pod->preempts_until_boot_ms = ctx->view->now.boot_ms; /* The victim is in use again. */
     }
     return false;
 }

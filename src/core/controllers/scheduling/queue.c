@@ -107,7 +107,10 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     demand.standing = pass->has_lost_pods ? PLACE_LOST : demand.standing;
     /* Only this node knows of its own slot of a DaemonSet. */
     demand.traits.may_reserve = !workload->controller->per_node;
-    demand.traits.may_preempt &= demand.priority > ctx->control->lowest_priority;
+    demand.traits.may_preempt &=
+        demand.priority > ctx->control->lowest_priority && !yielding_is_unused(workload);
+    demand.traits.takes_idle = yielding_benefits(ctx->control, workload);
+    demand.traits.may_preempt |= demand.traits.takes_idle;
     if (workload->is_gang)
         describe_gang(pass, &candidates->affinity, &demand);
     return place_account_add(workload->account, &demand);
@@ -214,7 +217,8 @@ static void take_outcomes(const struct queue_pass *pass)
         const struct place_outcome outcome =
             place_account_outcome(workload->account, vacancy->entry);
         const bool has_room = counts[vacancy->entry]++ < outcome.placed_count;
-        vacancy->may_preempt = outcome.is_next && !pass->is_atomic;
+        vacancy->may_preempt =
+            (outcome.is_next && !pass->is_atomic) || (!has_room && yielding_is_requested(workload));
         /* The workload that freed the place may not have lowered its namespace's share yet. */
         workload->has_rivals |= has_room && vacancy->room_boot_ms == BOOT_MS_NEVER;
         note_room(ctx, vacancy, has_room);

@@ -4,6 +4,8 @@
 
 #include "candidates/candidates.h"
 #include "control_internal.h"
+#include "controllers/priority.h"
+#include "placement/preemption.h"
 
 /* ---- affinity_violations.c */
 /* Moves or stops the workload's local pods that violate inter-pod rules. */
@@ -67,6 +69,29 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
  * those pods. */
 bool preempt_victims(const struct reconcile_context *ctx, struct control_workload *workload,
                      struct control_pod *pod);
+
+/* ---- yielding.c */
+/* Returns true if requests wait for the model, and no node has taken its first pod. */
+bool yielding_is_requested(const struct control_workload *workload);
+/* Returns true for a model that has neither a pod nor a request. It displaces nothing. */
+bool yielding_is_unused(const struct control_workload *workload);
+/* Returns true if models yield to the workload's next pod without having a lower priority. */
+bool yielding_benefits(const struct control *control, const struct control_workload *workload);
+/* Who wants a pod's resources. */
+struct yield_taker {
+    const struct control_workload *workload;
+    struct model_priority priority;
+    bool benefits;
+    bool is_patient; /* Counts the pods whose turn has yet to end as victims too. */
+    bool has_met_model, has_met_turn; /* Output. */
+};
+/* Replaces the occupant's priority with its cost as a victim; INT32_MAX if it must stay. */
+void yielding_price(const struct reconcile_context *ctx, struct yield_taker *taker,
+                    const struct control_workload *owner, const struct wire_assignment *pod,
+                    struct place_occupant *occupant);
+/* Returns true if this node's victims go to a model that was requested earlier. O(workloads). */
+bool yielding_must_wait(const struct reconcile_context *ctx,
+                        const struct control_workload *workload);
 
 /* ---- rebalance.c */
 /* Records in the pod's assignment whether it is moving to another node. Notifies `node` first,

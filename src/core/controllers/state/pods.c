@@ -100,11 +100,12 @@ uint64_t pods_stopping_grace_ms(const struct reconcile_context *ctx)
     uint64_t grace_ms = 0;
     for (struct control_pod *pod = pods_first(ctx->control); pod != NULL;
          pod = RB_NEXT(control_pods, NULL, pod)) {
+        const uint64_t own_ms = pod->grace_ms + pod_finish_ms_max(pod);
         /* Only the assignment shows that an adopted pod is stopping. */
         const struct wire_assignment *assignment =
-            pod->grace_ms > grace_ms && !pod_is_finished(pod) ? pod_assignment(ctx, pod) : NULL;
+            own_ms > grace_ms && !pod_is_finished(pod) ? pod_assignment(ctx, pod) : NULL;
         if (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
-            grace_ms = pod->grace_ms;
+            grace_ms = own_ms;
     }
     return grace_ms;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory_auto.h"
 #include "candidates/room.h"
@@ -133,6 +134,14 @@ static void describe_assignment(const struct control_view *view, const struct po
                    (const char *)assignment->message.data);
 }
 
+static bool describe_update(void *why, const struct wire_assignment *assignment)
+{
+    const bool waits = bytes_have_prefix(assignment->message, UPDATE_MESSAGE);
+    if (waits)
+        buf_append(why, assignment->message.data, assignment->message.size_bytes);
+    return !waits;
+}
+
 static void describe_vacancy(const struct control *control, const struct control_view *view,
                              const struct control_workload *workload, const struct wire_slot *slot,
                              uint64_t template_hash, struct buf *why)
@@ -165,6 +174,11 @@ static void describe_vacancy(const struct control *control, const struct control
     const bool has_version = version_of_template(view, workload, template_hash, &version);
     if (has_version && volumes_why(view, version.spec, slot->ordinal, why))
         return;
+    if (has_version && is_current &&
+        (workload->yielding.is_model || version.spec->sources_count > 0))
+        store_each_assignment_of(view->store, workload->uid, describe_update, why);
+    if (why->size_bytes > 0)
+        return;
     json_auto_t *counts =
         has_version ? count_reasons(control, view, workload, version.spec, slot, 0) : NULL;
     const char *separator = ":";
@@ -175,6 +189,12 @@ static void describe_vacancy(const struct control *control, const struct control
             buf_printf(why, " (%lld)", json_integer_value(count));
         separator = ";";
     }
+    const struct vacancy *vacancy = vacancy_find(workload, slot->ordinal, template_hash);
+    if (has_version && workload->has_devices && workload->is_rolling && vacancy != NULL &&
+        vacancy->previous_node != 0 && vacancy->room_boot_ms == BOOT_MS_NEVER &&
+        workload->controller->chooses_slots && !version.spec->strategy.recreate)
+        buf_append_text(why,
+                        "; to update without spare devices, set spec.strategy.type to Recreate");
     if (!view->may_heal)
         buf_append_text(why, "; rescheduling is on hold until the other nodes respond");
 }

@@ -177,6 +177,9 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     adopted_note_spec(ctx, workload, body);
     workload->has_own_data =
         workload->controller->has_stable_names && workload->spec->persists_data;
+    workload->has_devices = place_requests_devices(&workload->spec->requests);
+    workload->resumes = workload->controller->runs_to_completion &&
+                        job_disruption_action(&workload->spec->run) == MODEL_FAILURE_IGNORE;
     workload->is_gang = workload->spec->run.gang;
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
                              !workload->is_gang && workload->controller->runs_once(workload->spec);

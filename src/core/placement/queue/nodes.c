@@ -122,6 +122,11 @@ void place_queue_node_changed(struct place_queue *queue, uint64_t node)
         queue->nodes[at].is_stale = queue->has_stale_nodes = true;
 }
 
+void place_queue_victims_changed(struct place_queue *queue)
+{
+    queue->epoch++;
+}
+
 static void take_node(struct place_queue *queue, size_t at, const struct place_node *node)
 {
     const struct amounts capacity = amounts_of_resources(queue, &node->capacity),

@@ -13,15 +13,17 @@ struct place_occupant {
     uint64_t amounts[PLACE_AMOUNTS_MAX]; /* One amount per resource, in the caller's order. */
     int32_t priority;
     uint64_t created_wall_ms;
-    bool conflicts;    /* The new pod cannot run beside this one, whatever their resources. */
-    bool is_protected; /* Preempting it would violate a PodDisruptionBudget. */
-    bool is_victim;    /* Output: the pod is a victim. */
+    uint64_t turn_wall_ms; /* Of a pod that yields, or 0. The earlier one is the cheaper victim. */
+    bool conflicts;        /* The new pod cannot run beside this one, whatever their resources. */
+    bool is_protected;     /* Preempting it would violate a PodDisruptionBudget. */
+    bool is_victim;        /* Output: the pod is a victim. */
 };
 
 /* The cost of a preemption. Fields are compared in order, and lower is better. */
 struct place_cost {
     uint32_t protected_count;
     int32_t highest_priority; /* Highest priority of any preempted pod. */
+    uint64_t turn_wall_ms;    /* The latest among those of that priority. */
     uint32_t count;
 };
 bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b);

@@ -44,6 +44,8 @@ struct place_demand {
         bool is_exclusive; /* A node can run only one pod of the gang. */
         bool has_volumes;  /* A node under pressure may accept it. */
         bool may_reserve, may_preempt;
+        bool takes_idle; /* Models yield to it, so it must not wait behind a pod that only looks
+                            alike. */
     } traits;
 };
 
@@ -98,6 +100,8 @@ struct place_cluster {
 
 /* Has the next plan read this node again, or all nodes for 0. */
 void place_queue_node_changed(struct place_queue *queue, uint64_t node);
+/* Has `place_queue_each_changed` visit the workloads that may preempt. */
+void place_queue_victims_changed(struct place_queue *queue);
 /* Updates the plan if anything has changed. Returns the number of comparisons, which is
  * O(shapes * nodes). The functions below need a current plan. */
 size_t place_queue_plan(struct place_queue *queue, const struct place_cluster *cluster,

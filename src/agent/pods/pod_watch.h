@@ -1,0 +1,12 @@
+/* Reports the use of the pods that the core watches, and fetches the data of their updates
+ * (effect/pod_use.h). */
+#ifndef SHOAL_AGENT_PODS_POD_WATCH_H
+#define SHOAL_AGENT_PODS_POD_WATCH_H
+
+struct agent;
+
+void pod_watch_open(struct agent *agent);
+/* Cancels the fetches. It needs no `pod_watch_open`. */
+void pod_watch_close(struct agent *agent);
+
+#endif

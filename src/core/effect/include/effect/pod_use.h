@@ -1,0 +1,30 @@
+/* What the core needs to know before it stops a model's pod (docs/adr/0277). */
+#ifndef SHOAL_EFFECT_POD_USE_H
+#define SHOAL_EFFECT_POD_USE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define POD_USE_INTERVAL_MS 250
+
+struct pod_watch {
+    uint8_t pod_uid[16];
+    const char *workload_key;
+    bool needs_traffic, is_draining;
+    /* If not 0, the workload's current template, whose images and sources the node must fetch. */
+    uint64_t update_hash;
+};
+typedef void (*pod_watch_visit)(void *context, const struct pod_watch *watch);
+
+/* The content of an EVENT_POD_USE. */
+struct pod_use {
+    uint8_t pod_uid[16];
+    bool listens;
+    /* It has an open request or, unless it is draining, has had one since the last report. */
+    bool is_busy;
+    bool is_draining; /* These two are copied from the watch. */
+    uint64_t update_hash;
+    char missing[400]; /* What the update still waits for; "" if nothing. */
+};
+
+#endif

@@ -1,0 +1,91 @@
+/* Tests whose GPU a request or a Job takes. The simulator's `--models` mode tests the rest. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "scheduling/scheduling.h"
+
+#define NOW_WALL_MS 1000000
+
+/* A taker has priority 1. It is a requested model ('R'), one that may not preempt ('N'), a model
+ * without a request ('M'), a Job ('J') or another Deployment ('D').
+ *
+ * Each pod is a letter, its priority, and its age in tens of seconds. It is a model whose turn is
+ * held, over, idle or spare, a Job ('j'), one without retries ('n'), or another Deployment ('d').
+ */
+static const struct {
+    char taker;
+    const char *pods;
+    int victim; /* -1 for none. */
+} cases[] = {
+    {'R', "i11 s15 s03 j09 o19", 1},
+    {'R', "o09 j09 o19", 1},
+    {'R', "o12 o15 o13 j01", 1},
+    {'R', "h09 s29 j19 j01 n09 d09", -1},
+    {'N', "o19 j09", -1},
+    {'N', "o19 i11", 1},
+    {'M', "s19 n09", -1},
+    {'J', "j09 s22 s25", 2},
+    {'J', "i19 o19 h19", -1},
+    {'D', "s19 d19", -1},
+    {'D', "s19 n01", 1},
+};
+
+static struct place_occupant occupant_of(struct yield_taker *taker, const char *text)
+{
+    static const char turns[] = "hois";
+    const struct control_view view = {.now.wall_ms = NOW_WALL_MS};
+    const char *turn = strchr(turns, text[0]);
+    const wall_ms_t wall_ms = NOW_WALL_MS - (wall_ms_t)(text[2] - '0') * 10000;
+    const struct controller controller = {.runs_to_completion = strchr("jn", text[0]) != NULL};
+    const struct control_workload owner = {.controller = &controller,
+                                           .yielding.is_model = turn != NULL,
+                                           .has_devices = true,
+                                           .resumes = text[0] == 'j'};
+    const struct wire_assignment pod = {.turn = turn != NULL ? (enum wire_turn)(turn - turns)
+                                                             : WIRE_TURN_HELD,
+                                        .turn_wall_ms = wall_ms,
+                                        .created_wall_ms = wall_ms};
+    struct place_occupant occupant = {.priority = text[1] - '0', .amounts = {1}};
+    yielding_price(&(struct reconcile_context){.view = &view}, taker, &owner, &pod, &occupant);
+    return occupant;
+}
+
+START_TEST(the_victim_is_the_same_on_one_node_and_on_many)
+{
+    const char kind = cases[_i].taker;
+    const struct control_workload workload = {.yielding.is_model = strchr("RNM", kind) != NULL};
+    struct yield_taker taker = {
+        &workload, {.value = 1, .preempts = kind != 'N'}, .benefits = strchr("RNJ", kind) != NULL};
+    const uint64_t one = 1, count = (strlen(cases[_i].pods) + 1) / 4;
+    struct place_occupant occupants[8];
+    struct place_cost best = {.count = 0}, cost;
+    int victim = -1;
+    for (uint8_t i = 0; i < count; i++) {
+        occupants[i] = occupant_of(&taker, cases[_i].pods + 4 * i);
+        occupants[i].pod_uid[0] = i;
+        if (place_choose_victims(&one, &one, 1, 1, &occupants[i], 1, &cost) &&
+            (victim < 0 || place_cost_is_less(&cost, &best))) {
+            best = cost;
+            victim = i;
+        }
+    }
+    ck_assert_int_eq(victim, cases[_i].victim);
+    ck_assert(place_choose_victims(&count, &one, 1, 1, occupants, count, &cost) == (victim >= 0));
+    for (size_t i = 0; i < count; i++)
+        ck_assert(occupants[i].is_victim == (occupants[i].pod_uid[0] == victim));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("yielding");
+    TCase *tcase = tcase_create("victims");
+    tcase_add_loop_test(tcase, the_victim_is_the_same_on_one_node_and_on_many, 0,
+                        sizeof(cases) / sizeof(cases[0]));
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    const int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
