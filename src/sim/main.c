@@ -40,6 +40,7 @@ static const char usage[] =
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
     "  --csi               run workloads whose volumes belong to CSI drivers\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
+    "  --models            send requests to more models than there are GPUs\n"
     "  --gangs             run gangs of several priorities, and make their ranks fail\n"
     "  --queue             let Jobs wait in a full cluster of at most 8 nodes\n"
     "  --edits             edit workloads and nodes during the faults, and leave rollouts stuck\n"
@@ -98,6 +99,7 @@ enum option_id {
     CRON_FORBIDS,
     CSI,
     ON_DEMAND,
+    MODELS,
     GANGS,
     QUEUE,
     EDITS,
@@ -130,6 +132,7 @@ static const struct option long_options[] = {
     {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
     {"csi", no_argument, NULL, CSI},
     {"on-demand", no_argument, NULL, ON_DEMAND},
+    {"models", no_argument, NULL, MODELS},
     {"gangs", no_argument, NULL, GANGS},
     {"queue", no_argument, NULL, QUEUE},
     {"edits", no_argument, NULL, EDITS},
@@ -237,6 +240,7 @@ static bool *flag_of(struct command *command, int id)
         [RUN_ONCE] = &command->options.run_once,
         [CSI] = &command->options.csi,
         [ON_DEMAND] = &command->options.on_demand,
+        [MODELS] = &command->options.models,
         [EDITS] = &command->options.edits,
         [GANGS] = &command->options.gangs,
         [QUEUE] = &command->options.queue,
@@ -316,6 +320,8 @@ static void print_replay(const struct sim_options *options)
         (void)fputs(" --slow", stdout);
     if (options->csi)
         (void)fputs(" --csi", stdout);
+    if (options->models)
+        (void)fputs(" --models", stdout);
     if (options->on_demand)
         (void)fputs(" --on-demand", stdout);
     if (options->gangs)

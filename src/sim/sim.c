@@ -215,6 +215,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         csi_run(sim);
     else if (options->on_demand)
         on_demand_run(sim);
+    else if (options->models)
+        models_run(sim);
     else if (options->edits)
         edits_run(sim);
     else if (options->gangs)

@@ -92,6 +92,10 @@ struct sim_pod {
     uint64_t generation, template_hash;
     uint64_t cpu_milli, memory_bytes;
     uint64_t ends_ms; /* When the `--queue` mode lets it succeed, or 0. */
+    struct {          /* For the `--models` mode. */
+        uint64_t started_ms, busy_until_ms, fetched_ms;
+        bool must_serve, has_stopped;
+    } model;
     struct sim_rank {
         struct sim_gang *gang; /* NULL unless workloads/gang_ranks.c plays the pod. */
         uint32_t attempt;
@@ -500,6 +504,10 @@ void slowness_check_stop(struct sim *sim, const struct sim_node *node, const str
 
 /* ---- workloads/on_demand.c, for `options.on_demand` */
 void on_demand_run(struct sim *sim);
+
+/* ---- workloads/models.c, for `options.models` */
+void models_configure(const struct sim *sim, const struct sim_node *node, struct wire_member *self);
+void models_run(struct sim *sim);
 
 /* ---- checks/tolerations.c */
 void check_waits(struct sim *sim);

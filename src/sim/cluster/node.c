@@ -238,6 +238,7 @@ void node_boot(struct sim *sim, struct sim_node *node)
     soak_configure(sim, config);
     edits_configure(sim, node, &config->self);
     queue_configure(sim, node, &config->self);
+    models_configure(sim, node, &config->self);
     node->core = core_new(config, node_now(sim, node));
     mem_free(config);
     sim_trace(sim, "m%u starts its agent, generation %u", node->index, (unsigned)node->generation);

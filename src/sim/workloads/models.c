@@ -1,0 +1,377 @@
+/* The `--models` mode: eight models and a Job of lower priority share the GPUs of the first three
+ * nodes. Two more GPUs belong to pods that must never yield. Invariants 277 to 279. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "model/encoding/json_field.h"
+#include "shoal/autoscaling.h"
+#include "sim_internal.h"
+
+#define MODELS_GPU       "example.com/gpu"
+#define MODELS_REPORT_MS 15000
+#define MODELS_FETCH_MS  8000
+/* A turn with its start and drain takes up to 25 s, and a Job's turn may come first. */
+#define MODELS_WAIT_MS_MAX (20000 + (MODELS_COUNT - 1) * 25000)
+
+/* The workloads are named "w0", "w1" and so on. */
+enum { MODELS_COUNT = 8, WORK_PINNED = MODELS_COUNT, WORK_ONCE, WORK_TRAINING };
+
+/* The requests for one model at one node. */
+struct model_route {
+    uint64_t waits_ms; /* When the oldest one that has no pod arrived; or 0. */
+    uint64_t open_until_ms, repeat_ms;
+};
+
+struct models {
+    struct sim *sim;
+    struct prng prng;
+    struct model_route (*routes)[MODELS_COUNT];
+    uint32_t percents[MODELS_COUNT]; /* The chance of a request in each tick. */
+    uint64_t ticks_count;
+    bool is_calm;     /* No more faults are injected. */
+    bool is_exact;    /* There are no faults, and only requests start the models now. */
+    bool is_updating; /* No model competes with the one that is updated. */
+};
+
+/* In odd seeds, the first model needs two GPUs, which only the first node has to spare. */
+static uint32_t gpus_of_work(const struct sim *sim, int work)
+{
+    return work == 0 ? 1 + sim->options.seed % 2 : 1;
+}
+
+static uint32_t gpus_of_node(const struct sim *sim, const struct sim_node *node)
+{
+    return node->index == 0 ? 2 + gpus_of_work(sim, 0) : node->index < 3;
+}
+
+void models_configure(const struct sim *sim, const struct sim_node *node, struct wire_member *self)
+{
+    static struct wire_device_count counts[5];
+    const uint32_t count = gpus_of_node(sim, node);
+    if (!sim->options.models || count == 0)
+        return;
+    counts[count] = (struct wire_device_count){.name = bytes_of_string(MODELS_GPU), .count = count};
+    self->capacity.devices = &counts[count];
+    self->capacity.devices_count = 1;
+}
+
+static int work_of(const struct sim_pod *pod)
+{
+    return field_text(json_array_get(field_at(pod->template, "spec.containers"), 0), "name")[0] -
+           'a';
+}
+
+static bool has_loaded(const struct sim *sim, const struct sim_pod *pod)
+{
+    return pod->ready && !pod->stopping && pod->model.started_ms != 0 &&
+           sim->now_ms >= pod->model.started_ms + (uint64_t)work_of(pod) % 4 * 1500;
+}
+
+/* Returns a pod that serves, and has this UID unless that is NULL. */
+static struct sim_pod *serving_pod(struct sim *sim, int work, const uint8_t *uid)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
+             pod = sim_pods_next(pod))
+            if (work_of(pod) == work && has_loaded(sim, pod) &&
+                (uid == NULL || memcmp(uid, pod->uid, 16) == 0))
+                return pod;
+    return NULL;
+}
+
+/* ---- The pods */
+
+static void check_model_stop(const struct models *models, const struct sim_pod *pod)
+{
+    struct sim *sim = models->sim;
+    const int work = work_of(pod);
+    if (work == WORK_PINNED || work == WORK_ONCE)
+        sim_break(sim, "invariant 279: w%d is displaced", work);
+    else if (work == WORK_TRAINING && sim->now_ms < pod->model.started_ms + 19000)
+        sim_break(sim, "invariant 278: the Job is displaced during its turn");
+    else if (pod->model.must_serve && pod->model.busy_until_ms == 0)
+        sim_break(sim, "invariant 278: w%d stops without having served a request", work);
+    else if (pod->model.busy_until_ms > sim->now_ms)
+        sim_break(sim, "invariant 279: w%d stops with an open request", work);
+    else if (models->is_updating &&
+             (pod->model.fetched_ms == 0 || pod->model.fetched_ms > sim->now_ms))
+        sim_break(sim, "invariant 279: w%d stops before its update is fetched", work);
+}
+
+static void check_model_pods(const struct models *models, struct sim_node *node)
+{
+    struct sim *sim = models->sim;
+    uint32_t used_count = 0;
+    for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod)) {
+        used_count += pod->finished ? 0 : gpus_of_work(sim, work_of(pod));
+        if (pod->model.started_ms == 0) {
+            pod->model.started_ms = sim->now_ms;
+            pod->model.must_serve = models->is_exact && work_of(pod) < MODELS_COUNT;
+        }
+        if (pod->stopping && !pod->model.has_stopped && models->is_exact)
+            check_model_stop(models, pod);
+        pod->model.has_stopped = pod->stopping;
+    }
+    if (used_count > gpus_of_node(sim, node))
+        sim_break(sim, "invariant 279: a GPU of m%u is held twice", node->index);
+}
+
+struct watched_pods {
+    struct pod_watch items[16];
+    size_t count;
+};
+
+static void add_watched(void *context, const struct pod_watch *watch)
+{
+    struct watched_pods *pods = context;
+    if (pods->count < sizeof(pods->items) / sizeof(pods->items[0]))
+        pods->items[pods->count++] = *watch;
+}
+
+static void report_uses(struct sim *sim, struct sim_node *node)
+{
+    struct watched_pods pods = {.count = 0};
+    core_each_watched_pod(node->core, add_watched, &pods);
+    for (size_t i = 0; i < pods.count && node->core != NULL; i++) {
+        const struct pod_watch *watch = &pods.items[i];
+        struct sim_pod *pod = sim_pods_find(node, watch->pod_uid);
+        if (pod == NULL)
+            continue;
+        struct pod_use use = {.listens = has_loaded(sim, pod),
+                              .is_busy =
+                                  pod->model.busy_until_ms + POD_USE_INTERVAL_MS > sim->now_ms,
+                              .is_draining = watch->is_draining,
+                              .update_hash = watch->update_hash};
+        memcpy(use.pod_uid, pod->uid, sizeof(use.pod_uid));
+        if (watch->update_hash != 0 && pod->model.fetched_ms == 0)
+            pod->model.fetched_ms = sim->now_ms + MODELS_FETCH_MS;
+        if (sim->now_ms < pod->model.fetched_ms)
+            (void)snprintf(use.missing, sizeof(use.missing), "not \xff UTF-8");
+        node_step(sim, node, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+    }
+}
+
+/* ---- The proxies */
+
+/* Every route also gets requests without credentials. */
+static void report_route(struct sim *sim, struct sim_node *node, int model, bool is_active,
+                         bool is_early)
+{
+    struct wire_request_rate rate = {.requests_milli = 9000,
+                                     .rejected_milli = 9000,
+                                     .concurrent_milli = is_active,
+                                     .is_early = is_early};
+    struct core_object service;
+    char key[32];
+    (void)snprintf(key, sizeof(key), "services/default/w%d", model);
+    if (node->core == NULL || !core_object(node->core, key, &service))
+        return;
+    if (is_early)
+        rate.requests_milli = rate.rejected_milli = 0;
+    memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
+    node_step(sim, node,
+              &(struct event){.kind = EVENT_USAGE,
+                              .usage = &(struct wire_usage){.rates = &rate, .rates_count = 1}});
+}
+
+static void forward_requests(struct models *models, struct sim_node *node, int model)
+{
+    struct sim *sim = models->sim;
+    struct model_route *route = &models->routes[node->index][model];
+    const char name[] = {'w', (char)('0' + model), '\0'};
+    const struct service *service = services_find(core_services(node->core), "default", name);
+    const struct service_endpoint *endpoint =
+        service != NULL ? service_lasting_endpoint(service, 0) : NULL;
+    struct sim_pod *pod = endpoint != NULL ? serving_pod(sim, model, endpoint->pod_uid) : NULL;
+    if (pod != NULL ? route->open_until_ms + MODELS_REPORT_MS < sim->now_ms
+                    : sim->now_ms >= route->repeat_ms) {
+        route->repeat_ms = sim->now_ms + 1000;
+        report_route(sim, node, model, true, true);
+    }
+    if (pod != NULL) {
+        const uint64_t end_ms = sim->now_ms + 1 + prng_below(&models->prng, 4000);
+        sim_trace(sim, "w%d gets a request after %u ms", model,
+                  (unsigned)(sim->now_ms - route->waits_ms));
+        pod->model.busy_until_ms = max_u64(pod->model.busy_until_ms, end_ms);
+        *route = (struct model_route){.open_until_ms = max_u64(route->open_until_ms, end_ms)};
+    } else if (models->is_calm && sim->now_ms > route->waits_ms + MODELS_WAIT_MS_MAX) {
+        sim_break(sim, "invariant 277: a request for w%d starves at m%u", model, node->index);
+    }
+}
+
+static void run_routes(struct models *models, struct sim_node *node)
+{
+    struct sim *sim = models->sim;
+    const bool reports =
+        (models->ticks_count + 7 * node->index) % (MODELS_REPORT_MS / POD_USE_INTERVAL_MS) == 0;
+    for (int model = 0; model < MODELS_COUNT && node->core != NULL; model++) {
+        struct model_route *route = &models->routes[node->index][model];
+        if (route->waits_ms == 0 &&
+            prng_below(&models->prng, 100 * sim->options.nodes) < models->percents[model])
+            route->waits_ms = sim->now_ms;
+        if (route->waits_ms != 0)
+            forward_requests(models, node, model);
+        if (reports)
+            report_route(sim, node, model,
+                         route->waits_ms != 0 ||
+                             route->open_until_ms + MODELS_REPORT_MS > sim->now_ms,
+                         false);
+    }
+}
+
+/* ---- The run */
+
+static bool serve_for(struct models *models, uint64_t duration_ms)
+{
+    struct sim *sim = models->sim;
+    for (const uint64_t end_ms = sim->now_ms + duration_ms;
+         sim->now_ms < end_ms && !sim->result->broken; models->ticks_count++) {
+        for (int part = 0; part < 10 && sim_run_until(sim, sim->now_ms + POD_USE_INTERVAL_MS / 10);
+             part++)
+            for (uint32_t i = 0; i < sim->options.nodes; i++)
+                check_model_pods(models, &sim->nodes[i]);
+        for (struct sim_node *node = sim->nodes; node < sim->nodes + sim->options.nodes; node++) {
+            if (node->core == NULL || node->stalled)
+                continue;
+            report_uses(sim, node);
+            run_routes(models, node);
+        }
+    }
+    return !sim->result->broken;
+}
+
+/* Sends no more requests, and waits until all have a pod. */
+static void finish_requests(struct models *models)
+{
+    struct sim *sim = models->sim;
+    const uint64_t end_ms = sim->now_ms + MODELS_WAIT_MS_MAX + SIM_BACK_OFF_MS_MAX;
+    memset(models->percents, 0, sizeof(models->percents));
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (int model = 0; model < MODELS_COUNT; model++)
+            while (models->routes[i][model].waits_ms != 0 && serve_for(models, 1))
+                if (sim->now_ms > end_ms)
+                    sim_break(sim, "invariant 277: w%d gets no pod after the faults", model);
+}
+
+/* Every 20 s, each model becomes busy with this chance, and otherwise gets few requests or none. */
+static void send_bursts(struct models *models, uint32_t busy_percent, uint64_t duration_ms)
+{
+    for (uint64_t sent_ms = 0; sent_ms < duration_ms; sent_ms += 20000) {
+        for (int model = 0; model < MODELS_COUNT; model++)
+            models->percents[model] = prng_below(&models->prng, 100) < busy_percent
+                                          ? 100
+                                          : prng_below(&models->prng, 3) == 0;
+        (void)serve_for(models, 20000);
+    }
+}
+
+/* The models have three shapes, so the queue does not order all of them. */
+static void write_work(struct sim *sim, int work, int version)
+{
+    buf_auto_t key = BUF_INIT, text = BUF_INIT;
+    buf_printf(&key, "%s/default/w%d", work >= WORK_ONCE ? "jobs.batch" : "deployments.apps", work);
+    buf_printf(&text, "{metadata: {name: w%d}, ", work);
+    if (work >= WORK_ONCE)
+        buf_printf(&text,
+                   "apiVersion: batch/v1, kind: Job, spec: {backoffLimit: %d, template: {spec: "
+                   "{restartPolicy: Never, ",
+                   work == WORK_TRAINING);
+    else
+        buf_printf(&text,
+                   "apiVersion: apps/v1, kind: Deployment, spec: {strategy: {type: %s}, selector: "
+                   "{matchLabels: {app: w%d}}, template: {metadata: {labels: {app: w%d}}, spec: {",
+                   work % 2 == 1 ? "Recreate" : "RollingUpdate", work, work);
+    buf_printf(&text,
+               "%scontainers: [{name: %c, image: 'i:%d', resources: {limits: {cpu: %dm, " MODELS_GPU
+               ": %u}}}]}}}}",
+               work < MODELS_COUNT    ? "priorityClassName: system-cluster-critical, "
+               : work < WORK_TRAINING ? "nodeName: m0, "
+                                      : "",
+               'a' + work, version, 10 + work % 3, gpus_of_work(sim, work));
+    request_write(sim, &sim->nodes[0], CORE_APPLY, buf_text(&key), buf_text(&text));
+}
+
+static void write_autoscaler(struct sim *sim, int model)
+{
+    char key[64], text[512];
+    (void)snprintf(key, sizeof(key), "services/default/w%d", model);
+    (void)snprintf(text, sizeof(text),
+                   "{apiVersion: v1, kind: Service, metadata: {name: w%d}, spec: {clusterIP: "
+                   "10.96.1.%d, selector: {app: w%d}, ports: [{port: 80}]}}",
+                   model, model + 1, model);
+    request_write(sim, &sim->nodes[0], CORE_APPLY, key, text);
+    (void)snprintf(key, sizeof(key), "horizontalpodautoscalers.autoscaling/default/w%d", model);
+    (void)snprintf(
+        text, sizeof(text),
+        "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: w%d}, spec: "
+        "{scaleTargetRef: {kind: Deployment, name: w%d}, minReplicas: 0, maxReplicas: 2, metrics: "
+        "[{type: Object, object: {describedObject: {kind: Service, name: w%d}, metric: {name: "
+        "requests-per-second}, target: {type: AverageValue, averageValue: 1}}}]}}",
+        model, model, model);
+    request_write(sim, &sim->nodes[0], CORE_APPLY, key, text);
+}
+
+static void create_models(struct models *models)
+{
+    struct sim *sim = models->sim;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        node_boot(sim, &sim->nodes[i]);
+    (void)serve_for(models, 10000);
+    write_work(sim, WORK_PINNED, 1);
+    write_work(sim, WORK_ONCE, 1);
+    (void)serve_for(models, 10000);
+    for (int model = 0; model < MODELS_COUNT; model++) {
+        write_work(sim, model, 1);
+        write_autoscaler(sim, model);
+    }
+    write_work(sim, WORK_TRAINING, 1);
+}
+
+static void expect_training(struct models *models)
+{
+    finish_requests(models);
+    if (serve_for(models, 50000) && serving_pod(models->sim, WORK_TRAINING, NULL) == NULL)
+        sim_break(models->sim, "invariant 277: the Job waits while the models are idle");
+}
+
+static void update_model(struct models *models)
+{
+    struct sim *sim = models->sim;
+    models->percents[1] = 100;
+    const struct sim_pod *pod = serve_for(models, 15000) ? serving_pod(sim, 1, NULL) : NULL;
+    const uint64_t old_hash = pod != NULL ? pod->template_hash : 0;
+    (void)serve_for(models, 5000);
+    models->is_updating = true;
+    write_work(sim, 1, 2);
+    if (serve_for(models, 30000) && (old_hash == 0 || (pod = serving_pod(sim, 1, NULL)) == NULL ||
+                                     pod->template_hash == old_hash))
+        sim_break(sim, "invariant 277: w1 is not started and updated");
+}
+
+void models_run(struct sim *sim)
+{
+    struct models models = {.sim = sim,
+                            .routes = mem_alloc(sim->options.nodes, sizeof(*models.routes))};
+    prng_seed(&models.prng, hash64_pair(sim->options.seed, 277));
+    create_models(&models);
+    expect_training(&models);
+    models.is_exact = sim->options.faults == 0 && sim->options.loss_ppm == 0;
+    if (models.is_exact &&
+        (serving_pod(sim, WORK_PINNED, NULL) == NULL || serving_pod(sim, WORK_ONCE, NULL) == NULL))
+        sim_break(sim, "invariant 279: a new model has displaced a pod that must stay");
+    if (sim->options.faults != 0)
+        sim_schedule(sim, &(struct sim_event){.kind = SIM_FAULT, .at_ms = sim->now_ms});
+    send_bursts(&models, 15, sim->options.duration_ms);
+    faults_end(sim);
+    finish_requests(&models);
+    models.is_calm = true;
+    send_bursts(&models, 100, MODELS_WAIT_MS_MAX + 20000);
+    expect_training(&models);
+    if (models.is_exact)
+        update_model(&models);
+    mem_free(models.routes);
+}
