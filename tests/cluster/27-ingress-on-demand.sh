@@ -162,3 +162,53 @@ case_connections_wake_a_deployment_and_requests_outlast_its_pod() {
     direct_server | machine_exec m1 shoal delete --ignore-not-found -f -
     then_clean
 }
+
+# gpu_model NAME: the server of `direct_server` with a GPU and few settings. It exits at once on SIGTERM.
+gpu_model() {
+    direct_server | sed -e '/kind: NetworkPolicy/,$d' | sed -e '$d' -e "s/direct/$1/g" -e '/finish-requests/d; /behavior:/d' \
+        -e 's/type: NodePort, //; s/, nodePort: 30203//; s/sleep 3; //' \
+        -e 's/terminationGracePeriodSeconds: 300/priorityClassName: serving/' \
+        -e '/volumeMounts:/a\        resources: {limits: {nvidia.com/gpu: 1}}'
+}
+gpu_sharers() {
+    echo '{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: serving}, value: 100}'$'\n---'
+    gpu_model alpha
+    gpu_model beta
+    echo '{apiVersion: batch/v1, kind: Job, metadata: {name: gaps}, spec: {template: {metadata: {labels: {app: gaps}}, spec: {
+        restartPolicy: Never, terminationGracePeriodSeconds: 0, containers: [{name: main, image: "shoal.example/busybox:1",
+        command: [sleep, "9999"], resources: {limits: {nvidia.com/gpu: 1}}}]}}}}'
+}
+# ask_model NAME MACHINE PAUSE
+ask_model() { machine_exec m6 curl -sN -m 60 -H "Host: $1.example" "http://$(machine_address "$2")/cgi-bin/pause?$3"; }
+gpu_holder() { pods m2 '.items[] | select(ready) | .metadata.labels.app'; }
+
+case_two_models_and_a_job_share_one_gpu() {
+    local stream
+    given_cluster
+    gpu_install m2
+    gpu_plug m2 3b 0
+    gpu_rescan m2
+    gpu_sharers | machine_exec m1 shoal apply -f -
+    expect_soon 40 "the Job gets the idle GPU" eval '[[ $(gpu_holder) == gaps ]]'
+    exec {stream}< <(ask_model alpha m1 9)
+    read -r -d ' ' -u "$stream"
+    expect_equal "the response through the other model's Service" 'first last' "$(machine_exec m3 curl -sS -m 60 \
+        "http://$(machine_exec m3 shoal get service beta -o json | jq -r .spec.clusterIP)/cgi-bin/pause?0")"
+    expect_equal "the rest of the first model's response" last "$(cat <&"$stream")"
+    exec {stream}<&-
+
+    machine_exec m1 shoal patch deployment beta --type merge -p '{"spec": {"strategy": {"type": "Recreate", "rollingUpdate": null}}}'
+    machine_exec m1 shoal set image deployment/beta main=127.0.0.1:1/missing:1
+    expect_soon 20 "the old pod serves until the image is there" \
+        eval 'ask_model beta m3 0 | grep last && machine_exec m1 shoal describe pods | grep "the update waits.*missing"'
+    machine_exec m1 shoal set image deployment/beta main=shoal.example/busybox:1
+    machine_exec m1 shoal rollout restart deployment/beta
+    expect_soon 20 "the old pod stops" eval '[[ $(pods m3 ".items[] | select(ready) | .metadata.annotations") == *restartedAt* ]]'
+    expect_equal "the response of the new pod" 'first last' "$(ask_model beta m3 0)"
+
+    expect_soon 40 "the Job resumes" eval '[[ $(gpu_holder) == gaps ]]'
+    expect_equal "its failures" 0 "$(machine_exec m1 shoal get job gaps -o json | jq '.status.failed // 0')"
+    gpu_sharers | machine_exec m1 shoal delete -f -
+    then_clean
+    gpu_uninstall m2
+}
