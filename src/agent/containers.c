@@ -13,7 +13,6 @@
 #include "images/namespace_images.h"
 #include "images/prune.h"
 #include "images/sources/expiry.h"
-#include "images/tenant_tags.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
 #include "keys/pod_vault.h"
@@ -63,7 +62,6 @@ static void on_adoption_done(void *user)
     device_scan_open_plugins(agent);
     csi_node_open(agent, agent->devices->plugins != NULL);
     pods_unpin_unknown(agent);
-    tenant_tags_adopt(agent);
     step_files_remove_orphans(agent);
     network_start_reconciling(agent);
     configs_refresh(agent); /* Tokens may have expired while the agent was down. */
@@ -132,7 +130,6 @@ static void on_image_timer(uv_timer_t *timer)
     namespace_gc_run(timer->data);
     source_expiry_run(timer->data);
     builds_sweep(timer->data);
-    tenant_tags_sweep(timer->data);
     volume_clone_reconcile(timer->data);
     scrub_run(timer->data);
     prune_if_full(timer->data);

@@ -87,7 +87,10 @@ struct api {
     uint64_t iteration, iteration_began_us;
     json_t *rights; /* Parsed ClusterRoles (kinds/cluster_roles.c); NULL until needed. */
     struct lost_pods *lost_pods; /* NULL if there are none; see pods/lost_pods.h. */
-    struct rbac_index *rbac;     /* See auth/rbac_index.h. */
+    /* For auth/trust.h. By namespace: the key of a workload with root access, or "". */
+    json_t *root_workloads;
+    boot_ms_t trust_survey_boot_ms;
+    struct rbac_index *rbac;                           /* See auth/rbac_index.h. */
     struct missing_version *early_pods, *deleted_pods; /* See pods/missing_versions.h. */
 };
 

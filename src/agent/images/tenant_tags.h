@@ -16,9 +16,5 @@ bool tenant_tags_are_barred(struct agent *agent, const struct agent_pod *pod,
  * barred tag chose it. */
 int tenant_tags_admit(struct agent *agent, struct agent_pod *pod, const struct model_pod *spec,
                       const struct image *image, const char *name, struct error *error);
-/* Finds out which adopted pods run an image that a tag of their namespace chose. */
-void tenant_tags_adopt(struct agent *agent);
-/* Stops such pods if their service account has become protected. Call it every few seconds. */
-void tenant_tags_sweep(struct agent *agent);
 
 #endif

@@ -250,7 +250,6 @@ static int pin_images(struct agent *agent, struct podspec *podspec, struct agent
     const struct model_pod *spec = &podspec->spec;
     size_t count = spec->init_containers_count + spec->containers_count;
     size_t size_bytes = 0;
-    pod->tenant_tag.account[0] = '\0';
     for (size_t i = 0; i < count; i++)
         if (pin_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0 ||
             count_config(podspec->images[i], &size_bytes, error) < 0)

@@ -74,10 +74,6 @@ struct agent_pod {
     bool is_saving_files;    /* The pod's output files are being saved as an image
                                 (pipelines/step_files.h). */
     bool has_saved_files;    /* That has ended, and the status must be reported again. */
-    /* Set if a tag of the namespace chose one of the pod's images (images/tenant_tags.h). */
-    struct {
-        char namespace_name[MODEL_NAME_CHARS_MAX + 1], account[MODEL_NAME_CHARS_MAX + 1];
-    } tenant_tag;
 };
 
 /* Returns the pod after `pod`, or the first if `pod` is NULL. Returns NULL at the end. */

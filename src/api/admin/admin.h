@@ -75,4 +75,9 @@ void rules_review_handle(struct api_request *request);
 void self_review_handle(struct api_request *request);
 void token_review_handle(struct api_request *request);
 
+/* ---- trusted.c */
+/* Returns a new array of the trusted namespaces and of all who can write in them. `credentials` are
+ * as clients see them. */
+json_t *trusted_list(struct api *api, const json_t *credentials);
+
 #endif

@@ -10,6 +10,7 @@
 #include "auth/creators.h"
 #include "auth/oidc.h"
 #include "auth/oidc_users.h"
+#include "auth/trust.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -135,8 +136,10 @@ void credentials_list(struct api_request *request)
     struct api *api = request->api;
     struct listing listing = {.request = request, .items = json_array()};
     core_each_object(api->host.core, ACCESS_PREFIX, add_item, &listing);
-    respond_json(request, 200,
-                 json_pack("{s:s, s:o}", "kind", "CredentialList", "items", listing.items));
+    respond_json(
+        request, 200,
+        json_pack("{s:s, s:o, s:o*}", "kind", "CredentialList", "items", listing.items, "trusted",
+                  access_is_owner(&request->user) ? trusted_list(api, listing.items) : NULL));
 }
 
 /* ---- Writing */
@@ -306,6 +309,20 @@ static bool may_replace(struct api_request *request, const char *name, json_t *c
             is_obsolete(request->api, name, credential));
 }
 
+/* Returns false if it has responded, or if the request will be restarted. */
+static bool trust_admits(struct api_request *request, const struct params *params)
+{
+    if (strcmp(params->role, "edit") != 0 &&
+        (strcmp(params->role, "admin") != 0 || params->namespace_name[0] == '\0'))
+        return true;
+    if (!trust_allows_writer(request, params->namespace_name, params->name))
+        return false;
+    if (!trust_is_pending(request))
+        return true;
+    trust_store(request);
+    return false;
+}
+
 void credentials_create(struct api_request *request)
 {
     struct params params = {"", "", "", TTL_S_DEFAULT};
@@ -335,7 +352,7 @@ void credentials_create(struct api_request *request)
                         "the limit of %d credentials, or this namespace's share of it, is reached: "
                         "revoke unused ones",
                         CREDENTIALS_MAX);
-    } else {
+    } else if (trust_admits(request, &params)) {
         json_auto_t *credential =
             json_pack("{s:s, s:s, s:s, s:I, s:[]}", "by", request->user.name, "namespace",
                       params.namespace_name, "role", params.role, "ttl", params.ttl_s, "tokens");

@@ -6,6 +6,7 @@
 
 #include "api/token.h"
 #include "auth/authorize.h"
+#include "auth/trust.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -16,7 +17,6 @@
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_slice.h"
 #include "model/pod/scheduling.h"
 #include "model/validation/status.h"
 #include "plugins.h"
@@ -26,8 +26,6 @@
 
 /* The message is replicated, and shown in a condition and an Event. */
 #define MESSAGE_BYTES_MAX 900
-/* With this label set to "privileged", webhooks may add privileges to the namespace's pods. */
-#define ENFORCE MODEL_POD_SECURITY_PREFIX "enforce"
 
 struct creation {
     LIST_ENTRY(creation) link;
@@ -175,30 +173,27 @@ static void load(struct creation *creation, json_t *json, struct buf *problem)
     model_issues_fini(&issues);
 }
 
-/* The writer of the template was allowed its privileges, and perhaps no others. A template can
- * often choose what a webhook injects, so an administrator must allow more for the namespace. */
+/* A template that is older than the confinement of its namespace keeps what it has. */
 static void check_privileges(const struct creation *creation, struct buf *problem)
 {
     struct api *api = creation->api;
+    const char *name = creation->key.namespace_name;
     const struct bytes before = bytes_of_buf(&creation->body), after = mutated_body(creation);
-    char key[MODEL_KEY_TEXT_BYTES_MAX], level[16] = "";
     struct core_object namespace = {.body = {.data = NULL}};
     struct model_issues issues = {.items = NULL};
-    struct model_key name;
-    if (model_key_set(&name, MODEL_KIND_NAMESPACE, "", creation->key.namespace_name) &&
-        core_object(api->host.core, model_key_format(&name, key), &namespace))
-        (void)slice_text(
-            slice_member(slice_from_member(slice_from_member(namespace.body, "metadata"), "labels"),
-                         ENFORCE),
-            level, sizeof(level));
+    buf_auto_t had = BUF_INIT, has = BUF_INIT, lacked = BUF_INIT, lacks = BUF_INIT;
+    (void)lookup_object(api->host.core, &model_kind_namespace, "", name, &namespace);
     const struct model_pod_security enforced = model_pod_security_of(namespace.body, "enforce");
+    const enum model_excess was = trust_excess(api, name, before, &had, &lacked);
+    const bool gains = trust_excess(api, name, after, &has, &lacks) > was ||
+                       (was != MODEL_EXCESS_ROOT && lacks.size_bytes > 0 &&
+                        !bytes_equal(bytes_of_buf(&lacked), bytes_of_buf(&lacks)));
     if (model_pod_security_check(after, &enforced, false, &issues) > 0)
         append_errors(&issues, problem);
-    else if (strcmp(level, "privileged") != 0 &&
-             (escalation_is_gained(api, &creation->key, before, after, problem) ||
-              exposure_is_gained(api, before, after, problem)))
-        buf_append_text(problem,
-                        "; to let webhooks add this, label the namespace " ENFORCE "=privileged");
+    else if (!trust_is_granted(api, name) &&
+             (gains || exposure_is_gained(api, before, after, problem)))
+        buf_printf(problem, "%s; to let webhooks add this, label the namespace " TRUST_LABEL,
+                   gains ? buf_text(&has) : "");
     model_issues_fini(&issues);
 }
 

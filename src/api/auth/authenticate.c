@@ -32,6 +32,7 @@
 #include "seal/digest.h"
 #include "sessions.h"
 #include "shoal/quarantine.h"
+#include "trust.h"
 
 /* ---- The credential table */
 
@@ -188,6 +189,7 @@ void credentials_on_change(struct api *api, struct bytes key)
         api->credentials.known = false;
     oidc_on_change(api, key);
     const bool changes_rights = rbac_index_note(api, key) || is_credential || is_account;
+    trust_on_change(api, key);
     api->credentials.changes_count += changes_rights;
     if (changes_rights || is_namespace || bytes_have_prefix(key, SESSION_PREFIX))
         api->credentials.changed = true;
@@ -411,15 +413,6 @@ void access_find_name(struct api *api, const char *name, struct access_user *use
         *user = credential;
     credential_table_fini(&tokens);
     access_promote(api, user);
-}
-
-bool access_has_tenants(struct api *api, const char *namespace_name)
-{
-    const struct credentials *credentials = load_credentials(api);
-    for (size_t i = 0; i < credentials->count && namespace_name[0] != '\0'; i++)
-        if (strcmp(credentials->users[i].namespace_name, namespace_name) == 0)
-            return true;
-    return false;
 }
 
 void access_promote(struct api *api, struct access_user *user)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "rbac.h"
+#include "trust.h"
 
 static const char *verb_of(const struct api_request *request, bool one)
 {
@@ -94,6 +95,22 @@ static struct access_attrs required_attrs(const struct api_request *request)
     return attrs.resource != NULL ? attrs : access_attrs_of(request);
 }
 
+static bool roles_permit(struct api *api, const struct access_user *user,
+                         const struct access_attrs *attrs)
+{
+    const struct access_attrs node_metrics = {.verb = attrs->verb,
+                                              .group = "",
+                                              .resource = "nodes",
+                                              .subresource = "metrics",
+                                              .namespace_name = "",
+                                              .name = api->host.node_name};
+    if (access_permits(user, attrs))
+        return true;
+    return !access_is_owner(user) && (rbac_permits(api, user, attrs) ||
+                                      (attrs->path != NULL && attrs->rule == RULE_NODE_METRICS &&
+                                       rbac_permits(api, user, &node_metrics)));
+}
+
 /* Responds with 403, in Kubernetes' wording. */
 static void reject(struct api_request *request, const struct access_attrs *attrs)
 {
@@ -116,6 +133,10 @@ static void reject(struct api_request *request, const struct access_attrs *attrs
             buf_printf(&text, " in the namespace \"%s\"", attrs->namespace_name);
         else
             buf_append_text(&text, " at the cluster scope");
+        if (roles_permit(request->api, &request->user, attrs))
+            buf_append_text(
+                &text, ": it has privileges, so a cluster administrator must remove them (see "
+                       "`shoal access list`), or trust its writers with the label " TRUST_LABEL);
     }
     respond_failure(request, 403, "Forbidden", NULL, "%s", buf_text(&text));
 }
@@ -135,17 +156,7 @@ static void reject_token(struct api_request *request)
 
 bool access_may(struct api *api, const struct access_user *user, const struct access_attrs *attrs)
 {
-    const struct access_attrs node_metrics = {.verb = attrs->verb,
-                                              .group = "",
-                                              .resource = "nodes",
-                                              .subresource = "metrics",
-                                              .namespace_name = "",
-                                              .name = api->host.node_name};
-    if (access_permits(user, attrs))
-        return true;
-    return !access_is_owner(user) && (rbac_permits(api, user, attrs) ||
-                                      (attrs->path != NULL && attrs->rule == RULE_NODE_METRICS &&
-                                       rbac_permits(api, user, &node_metrics)));
+    return roles_permit(api, user, attrs) && !trust_forbids(api, user, attrs);
 }
 
 /* Returns true if impersonation was requested but denied. Such a request must not fall back to the

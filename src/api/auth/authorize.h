@@ -17,8 +17,6 @@ bool access_find_token(struct api *api, const char *token, struct access_user *u
 bool access_creators_exist(struct api *api, const struct access_creators *creators);
 /* Returns true if an unexpired token of a credential depends on one of the IDs. O(tokens). */
 bool access_has_dependents(struct api *api, const struct access_creators *ids);
-/* Returns true if any credential is confined to this namespace. */
-bool access_has_tenants(struct api *api, const char *namespace_name);
 /* Appends the name under which other programs learn of the user. That of a confined credential
  * includes its namespace, whose administrator can choose any name. */
 void access_public_name(const struct access_user *user, struct buf *text);
@@ -55,34 +53,13 @@ void access_log(struct api_request *request, const char *verb, const char *what)
 
 /* ---- escalation.c: privilege escalation checks. A failed check sends the error
  * response. */
-/* Marks an object that a user other than a cluster administrator has written, so that later writers
- * and controllers do not act on it with their own rights. */
-#define ESCALATION_BY_TENANT "shoal.dev/written-by-tenant"
-/* Checks that the user would gain no permissions by running a pod as the service account or by
- * getting its token. */
-bool escalation_allows_account(struct api_request *request, const char *namespace_name,
-                               const char *name);
 /* Returns true if a service account token that this user requests must be confined to the account's
  * namespace. */
 bool escalation_confines_token(const struct api_request *request, const char *namespace_name,
                                const char *name);
-/* Checks the privileges and the service account of the pods of a canonical object. */
-bool escalation_allows_pods(struct api_request *request, const struct model_key *key,
-                            struct bytes body);
-/* Returns true if a namespace's own users may not create the pods of a canonical object. */
-bool escalation_excludes_tenants(struct api *api, const struct model_key *key, struct bytes body);
-/* Returns true, and appends why, if `after` has a privilege or a service account that tenants may
- * not use, and that `before` lacks. */
-bool escalation_is_gained(struct api *api, const struct model_key *key, struct bytes before,
-                          struct bytes after, struct buf *reason);
-/* Checks a change of a Pod's labels or annotations. If the pod reads them through the downward API,
- * or the change affects a snapshot hook, the user must be allowed to create it. */
-bool escalation_allows_metadata(struct api_request *request, const struct model_key *key,
-                                struct bytes before, struct bytes after);
-/* For requests such as exec, checks that the user would be allowed to create the running pod. The
- * pod's service account is checked only if `sees_files` is set. */
+/* For requests such as exec, checks that the namespace allows the privileges of the running pod. */
 bool escalation_allows_entering(struct api_request *request,
-                                const struct wire_assignment *assignment, bool sees_files);
+                                const struct wire_assignment *assignment);
 bool escalation_allows_pinned_images(struct api_request *request,
                                      const struct model_object *object);
 

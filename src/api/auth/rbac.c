@@ -165,15 +165,6 @@ bool rbac_may_grant(struct api *api, const struct access_user *user, const char 
 
 /* ---- Bindings in other namespaces */
 
-const char *rbac_find_outside(struct api *api, const struct access_user *account,
-                              const struct access_user *user)
-{
-    struct rbac_identity identity;
-    rbac_identity_init(&identity, user);
-    return rbac_index_find_protector(api, account->name,
-                                     rbac_subjects_of(&identity, user->namespace_name[0] == '\0'));
-}
-
 json_t *rbac_namespaces(struct api *api, const struct access_user *user)
 {
     const char *own = user->namespace_name;

@@ -22,10 +22,6 @@ bool rbac_permits(struct api *api, const struct access_user *user,
  * do, because the same limit applies to the recipient. */
 bool rbac_may_grant(struct api *api, const struct access_user *user, const char *namespace_name,
                     const struct access_attrs *attrs);
-/* Returns the key of a binding that protects `account` (subjects.h) and does not apply to `user`,
- * or NULL. It is valid until an object changes. */
-const char *rbac_find_outside(struct api *api, const struct access_user *account,
-                              const struct access_user *user);
 /* Returns a new array of the user's own namespace and those in which a RoleBinding applies to the
  * user. */
 json_t *rbac_namespaces(struct api *api, const struct access_user *user);

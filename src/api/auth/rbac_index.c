@@ -134,18 +134,19 @@ static void rbac_entry_read_binding(struct rbac_index *index, struct rbac_entry 
                                     const json_t *binding)
 {
     const json_t *subjects = json_object_get(binding, "subjects");
-    const bool protects = subjects_are_protected(binding);
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX], home[SUBJECT_HOME_BYTES];
     buf_auto_t name = BUF_INIT;
     if (rbac_role_key(binding, entry->namespace_name, text))
         entry->role_key = mem_strdup(text);
-    entry->links =
-        MEM_NEW_ARRAY(struct rbac_link, json_array_size(subjects) * (protects ? 2 : 1) + 1);
-    JSON_ARRAY_FOREACH (subject, subjects) {
-        const bool is_group = subject_read(subject, entry->namespace_name, &name);
-        rbac_entry_link(index, entry, is_group ? RBAC_GROUP : RBAC_USER, buf_text(&name));
-        if (protects && !is_group && subject_is_foreign(buf_text(&name), entry->namespace_name))
-            rbac_entry_link(index, entry, RBAC_PROTECTED, buf_text(&name));
+    entry->links = MEM_NEW_ARRAY(struct rbac_link, json_array_size(subjects) * 3 + 1);
+    JSON_ARRAY_FOREACH (item, subjects) {
+        const struct rbac_subject subject = subject_read(item, entry->namespace_name, &name);
+        rbac_entry_link(index, entry, subject.kind, subject.name);
+        if (subject_home(subject, home) && strcmp(home, entry->namespace_name) != 0 &&
+            !subject_is_named_by_tenant(subject, binding)) {
+            rbac_entry_link(index, entry, RBAC_OUTSIDE, subject.name);
+            rbac_entry_link(index, entry, RBAC_OUTSIDE, home);
+        }
     }
 }
 
@@ -166,6 +167,7 @@ static struct rbac_entry *rbac_entry_read(struct rbac_index *index,
     index->work_count += object->body.size_bytes;
     if (string_has_prefix(object->key, RBAC_PREFIX("roles"))) {
         entry->role.rules = rule_set_new(json_object_get(json, "rules"));
+        entry->role.power = rules_power_of(json_object_get(json, "rules"));
         index->roles_version++;
     } else if (!string_has_prefix(object->key, RBAC_CLUSTER_ROLES)) {
         rbac_entry_read_binding(index, entry, json);
@@ -264,6 +266,7 @@ void rbac_index_open(struct api *api)
 {
     api->rbac = MEM_NEW(struct rbac_index);
     api->rbac->stale = json_object();
+    api->root_workloads = json_object();
     api->rbac->roles_version = 1;
     for (size_t i = 0; i < RBAC_PREFIXES_COUNT; i++)
         core_each_object(api->host.core, rbac_prefixes[i], rbac_note_stored, api);
@@ -276,6 +279,7 @@ void rbac_index_close(struct api *api)
     rbac_entries_clear(api->rbac, &api->rbac->stored);
     rbac_entries_clear(api->rbac, &api->rbac->computed);
     json_decref(api->rbac->stale);
+    json_decref(api->root_workloads);
     json_decref(api->rights);
     api->rights = NULL;
     mem_free(api->rbac);
@@ -323,7 +327,9 @@ static struct rbac_entry *rbac_role_find(struct api *api, const char *key)
                    ? NULL
                    : RB_FIND(rbac_entries, &index->stored, &probe);
     entry = rbac_entry_add(&index->computed, key);
-    entry->role = (struct rbac_role){role.level, rule_set_new(role.rules)};
+    entry->role =
+        (struct rbac_role){role.level, rule_set_new(role.rules),
+                           role.level >= ACCESS_EDIT ? RULES_WRITE : rules_power_of(role.rules)};
     return entry;
 }
 
@@ -397,27 +403,41 @@ bool rbac_index_any_role(struct api *api, struct rbac_subjects subjects, const c
     return false;
 }
 
-static bool rbac_binding_names(struct rbac_index *index, const struct rbac_entry *binding,
-                               struct rbac_subjects subjects)
+/* A role that is missing may yet be created. */
+static enum rules_power rbac_bound_power(struct api *api, struct rbac_entry *binding)
 {
-    for (size_t i = 0; i < subjects.count; i++) {
-        const struct rbac_link *link =
-            rbac_link_seek(index, subjects.items[i], binding->namespace_name, binding->key);
-        if (link != NULL && link->binding == binding)
-            return true;
-    }
-    return false;
+    const struct rbac_entry *role = rbac_bound_role(api, binding);
+    return role != NULL ? role->role.power : RULES_READ;
 }
 
-const char *rbac_index_find_protector(struct api *api, const char *account,
-                                      struct rbac_subjects exempt)
+const char *rbac_index_find_outside(struct api *api, const char *name)
 {
     rbac_index_refresh(api);
     struct rbac_link *link =
-        rbac_link_seek(api->rbac, (struct rbac_subject){RBAC_PROTECTED, account}, "", "");
-    while (link != NULL && rbac_binding_names(api->rbac, link->binding, exempt))
+        rbac_link_seek(api->rbac, (struct rbac_subject){RBAC_OUTSIDE, name}, "", "");
+    while (link != NULL && link->binding->namespace_name[0] == '\0' &&
+           rbac_bound_power(api, link->binding) == RULES_GRANT)
         link = rbac_link_next(api->rbac, link);
     return link != NULL ? link->binding->key : NULL;
+}
+
+void rbac_index_each_writer(struct api *api, const char *namespace_name,
+                            void (*visit)(void *context, struct rbac_subject subject,
+                                          const char *binding),
+                            void *context)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(prefix, sizeof(prefix), "%s" RBAC_PREFIX("rolebindings") "%s/",
+                   namespace_name[0] == '\0' ? "cluster" : "", namespace_name);
+    rbac_index_refresh(api);
+    for (struct rbac_entry *entry =
+             RB_NFIND(rbac_entries, &api->rbac->stored, &(struct rbac_entry){.key = prefix});
+         entry != NULL && string_has_prefix(entry->key, prefix);
+         entry = RB_NEXT(rbac_entries, &api->rbac->stored, entry))
+        for (size_t i = 0; i < entry->links_count && rbac_bound_power(api, entry) == RULES_WRITE;
+             i++)
+            if (entry->links[i].subject.kind != RBAC_OUTSIDE)
+                visit(context, entry->links[i].subject, entry->key);
 }
 
 const char *rbac_index_next_namespace(struct api *api, struct rbac_subjects subjects,

@@ -34,7 +34,7 @@ struct rbac_subject {
     enum rbac_subject_kind {
         RBAC_USER,
         RBAC_GROUP,
-        RBAC_PROTECTED, /* A service account, as named by the bindings that protect it. */
+        RBAC_OUTSIDE, /* A service account or its namespace, in a binding outside that. */
     } kind;
     const char *name;
 };
@@ -48,6 +48,7 @@ struct rbac_subjects {
 struct rbac_role {
     enum access_role level; /* As in `struct role`. */
     struct rule_set *rules;
+    enum rules_power power;
 };
 
 /* Visits the roles that are bound to any of the subjects in a namespace, or cluster-wide if that is
@@ -56,10 +57,16 @@ bool rbac_index_any_role(struct api *api, struct rbac_subjects subjects, const c
                          bool (*visit)(void *context, const struct rbac_role *role), void *context);
 /* Returns a ClusterRole, or NULL. It is valid until an object changes. */
 const struct rbac_role *rbac_index_cluster_role(struct api *api, const char *name);
-/* Returns the key of a binding that protects the account and names none of `exempt`, or NULL. It is
- * valid until an object changes. */
-const char *rbac_index_find_protector(struct api *api, const char *account,
-                                      struct rbac_subjects exempt);
+/* Returns the key of a binding that gives rights outside its namespace to a service account, or
+ * NULL. `name` is that of the user, or of a namespace for any of its accounts. The bindings of
+ * tenants do not count. The key is valid until an object changes. */
+const char *rbac_index_find_outside(struct api *api, const char *name);
+/* Visits the subjects to which a binding in the namespace, or in the cluster scope for "", gives
+ * write access. */
+void rbac_index_each_writer(struct api *api, const char *namespace_name,
+                            void (*visit)(void *context, struct rbac_subject subject,
+                                          const char *binding),
+                            void *context);
 /* Returns the first namespace after `after` in which a RoleBinding names any of the subjects, or
  * NULL. It is valid until an object changes. */
 const char *rbac_index_next_namespace(struct api *api, struct rbac_subjects subjects,

@@ -112,18 +112,14 @@ static bool has_level(const struct access_user *user, enum level level)
     return level == LEVEL_OWNER ? access_is_owner(user) : (enum level)user->role >= level;
 }
 
-static bool reads(const struct access_attrs *attrs)
+bool access_verb_reads(const char *verb)
 {
-    static const char *const verbs[] = {"get", "list", "watch"};
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
-        if (strcmp(attrs->verb, verbs[i]) == 0)
-            return true;
-    return false;
+    return strcmp(verb, "get") == 0 || strcmp(verb, "list") == 0 || strcmp(verb, "watch") == 0;
 }
 
 bool access_writes_status(const struct access_attrs *attrs)
 {
-    return !reads(attrs) && strcmp(attrs->subresource, "status") == 0;
+    return !access_verb_reads(attrs->verb) && strcmp(attrs->subresource, "status") == 0;
 }
 
 bool access_rule_is_bindable(enum access_rule rule)
@@ -141,7 +137,7 @@ static bool permits_path(const struct access_user *user, enum access_rule rule)
 
 bool access_permits(const struct access_user *user, const struct access_attrs *attrs)
 {
-    bool reading = reads(attrs);
+    bool reading = access_verb_reads(attrs->verb);
     enum level needed = reading ? LEVEL_VIEW : LEVEL_EDIT;
     if (attrs->path != NULL)
         return permits_path(user, attrs->rule);

@@ -123,6 +123,7 @@ struct access_attrs {
 };
 
 bool access_permits(const struct access_user *user, const struct access_attrs *attrs);
+bool access_verb_reads(const char *verb);
 bool access_writes_status(const struct access_attrs *attrs);
 /* Returns true if a ClusterRole's `nonResourceURLs` can grant access to paths that have this
  * rule. */

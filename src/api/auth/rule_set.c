@@ -3,10 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "model/admission/grants.h"
 
 /* The work of preparing a query and checking it against a built-in level, and of checking one
  * rule. */
@@ -101,6 +103,31 @@ void rule_set_free(struct rule_set *set)
     mem_free(set->terms);
     mem_free(set->texts);
     mem_free(set);
+}
+
+static bool rule_lists_only(const json_t *rule, enum rule_list list, const char *const *allowed)
+{
+    JSON_ARRAY_FOREACH (item, json_object_get(rule, rule_list_names[list]))
+        if (!string_in_list(json_text(item), allowed))
+            return false;
+    return true;
+}
+
+enum rules_power rules_power_of(const json_t *rules)
+{
+    static const char *const grants[] = {MODEL_GRANT_VERB, NULL};
+    static const char *const reads[] = {"get", "list", "watch", MODEL_GRANT_VERB, NULL};
+    static const char *const inert[] = {"events", "leases", "tokenreviews", "subjectaccessreviews",
+                                        NULL};
+    enum rules_power power = json_array_size(rules) > 0 ? RULES_GRANT : RULES_READ;
+    JSON_ARRAY_FOREACH (rule, rules) {
+        if (!rule_lists_only(rule, RULE_VERBS, reads) &&
+            !rule_lists_only(rule, RULE_RESOURCES, inert))
+            return RULES_WRITE;
+        if (!rule_lists_only(rule, RULE_VERBS, grants))
+            power = RULES_READ;
+    }
+    return power;
 }
 
 /* ---- Checks */

@@ -14,6 +14,13 @@ struct rule_set;
 struct rule_set *rule_set_new(const json_t *rules);
 void rule_set_free(struct rule_set *set); /* Accepts NULL. */
 
+enum rules_power {
+    RULES_GRANT, /* They only grant privileges to pods (model/admission/grants.h). */
+    RULES_READ,  /* They change nothing that a pod runs or reads. */
+    RULES_WRITE,
+};
+enum rules_power rules_power_of(const json_t *rules);
+
 struct rule_term {
     const char *text;
     uint32_t hash;

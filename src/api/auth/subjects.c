@@ -1,12 +1,15 @@
 #include "subjects.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "api/token.h"
 #include "base/ascii.h"
 #include "model/encoding/json_field.h"
+#include "model/object/authors.h"
 
-bool subject_read(const json_t *subject, const char *namespace_name, struct buf *name)
+struct rbac_subject subject_read(const json_t *subject, const char *namespace_name,
+                                 struct buf *name)
 {
     const char *kind = field_text(subject, "kind"), *own = field_text(subject, "namespace");
     const bool is_group = strcmp(kind, "Group") == 0;
@@ -14,19 +17,22 @@ bool subject_read(const json_t *subject, const char *namespace_name, struct buf 
     if (!is_group && strcmp(kind, "User") != 0)
         buf_printf(name, TOKEN_ACCOUNT "%s:", own[0] != '\0' ? own : namespace_name);
     buf_append_text(name, field_text(subject, "name"));
-    return is_group;
+    return (struct rbac_subject){is_group ? RBAC_GROUP : RBAC_USER, buf_text(name)};
 }
 
-bool subject_is_foreign(const char *user_name, const char *namespace_name)
+bool subject_home(struct rbac_subject subject, char ret_name[static SUBJECT_HOME_BYTES])
 {
-    if (!string_has_prefix(user_name, TOKEN_ACCOUNT))
-        return false;
-    const char *own = user_name + strlen(TOKEN_ACCOUNT);
-    return !string_has_prefix(own, namespace_name) || own[strlen(namespace_name)] != ':';
+    const char *prefix = subject.kind == RBAC_GROUP ? SUBJECT_ACCOUNTS ":" : TOKEN_ACCOUNT;
+    return string_has_prefix(subject.name, prefix) &&
+           sscanf(subject.name + strlen(prefix), "%63[^:/]", ret_name) == 1;
 }
 
-bool subjects_are_protected(const json_t *binding)
+/* Earlier releases did not mark a binding for the groups that it names. */
+bool subject_is_named_by_tenant(struct rbac_subject subject, const json_t *binding)
 {
-    return field_text(binding, "metadata.namespace")[0] == '\0' ||
-           json_object_get(field_at(binding, "metadata.annotations"), SUBJECTS_BY_TENANT) == NULL;
+    const json_t *annotations = field_at(binding, "metadata.annotations");
+    return field_text(binding, "metadata.namespace")[0] != '\0' &&
+           (json_object_get(annotations, SUBJECTS_BY_TENANT) != NULL ||
+            (subject.kind == RBAC_GROUP &&
+             json_object_get(annotations, MODEL_ANNOTATION_AUTHORS) != NULL));
 }

@@ -132,6 +132,10 @@ struct api_request {
     struct access_user caller; /* `user`, before impersonation or ?asEditorOf has changed it. */
     struct error token_error;  /* Why a token of the identity provider was rejected. */
     struct audit *audit;       /* See audit/record.h; NULL if the request is not audited. */
+    struct {
+        char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+        unsigned usage;
+    } trust; /* What a Namespace must record first; see auth/trust.h. */
     enum http1_method method;
     char *target; /* The path and query as the client sent them; NULL without a connection. */
     char *path;   /* `parts` joined by slashes. */

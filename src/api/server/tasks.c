@@ -9,6 +9,7 @@
 #include "auth/issuer.h"
 #include "auth/oidc.h"
 #include "auth/rbac_index.h"
+#include "auth/trust.h"
 #include "autoscaling/metric_polls.h"
 #include "autoscaling/rescaler.h"
 #include "base/assert.h"
@@ -127,6 +128,7 @@ static const struct {
     {events_tick, events_deadline},
     {backends_tick, backends_deadline},
     {oidc_tick, oidc_deadline},
+    {trust_survey_tick, trust_survey_deadline},
     {calls_tick, calls_deadline},
     {run_work, work_deadline},
     {recorder_tick, recorder_deadline},

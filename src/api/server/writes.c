@@ -6,6 +6,7 @@
 
 #include "admission/admit.h"
 #include "admission/step.h"
+#include "auth/trust.h"
 #include "backends/backend.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -217,6 +218,9 @@ static void step(struct write *write)
                       (struct pending){.times_out = true,
                                        .due = poll_quota_turn,
                                        .due_boot_ms = api_now(write->api).boot_ms + QUOTA_POLL_MS});
+        break;
+    case WRITE_NEEDS_TRUST:
+        trust_store(write->request);
         break;
     case WRITE_NEEDS_COMMIT:
         await_commit(write);

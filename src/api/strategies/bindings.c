@@ -1,26 +1,25 @@
 /* The subjects that a write of a RoleBinding adds. */
 #include <string.h>
 
-#include "api/token.h"
 #include "auth/authorize.h"
 #include "auth/subjects.h"
+#include "auth/trust.h"
 #include "base/json_foreach.h"
+#include "model/encoding/json_field.h"
+#include "model/object/annotation.h"
 #include "request/request.h"
 #include "resource/resource.h"
 #include "strategies.h"
-
-/* The subjects of other namespaces that a warning considers. Each costs a scan of all credentials.
- */
-#define SUBJECTS_WARNED_MAX 32
 
 /* Returns a new set of the accounts of other namespaces that a binding names. */
 static json_t *subjects_foreign(const json_t *binding, const char *namespace_name)
 {
     json_t *accounts = json_object();
     buf_auto_t name = BUF_INIT;
+    char home[SUBJECT_HOME_BYTES];
     JSON_ARRAY_FOREACH (subject, json_object_get(binding, "subjects"))
-        if (!subject_read(subject, namespace_name, &name) &&
-            subject_is_foreign(buf_text(&name), namespace_name))
+        if (subject_home(subject_read(subject, namespace_name, &name), home) &&
+            strcmp(home, namespace_name) != 0)
             (void)json_object_set_new_nocheck(accounts, buf_text(&name), json_true());
     return accounts;
 }
@@ -34,7 +33,8 @@ static bool subjects_are_by_tenant(struct api *api, const struct resource_path *
     json_auto_t *before = subjects_foreign(stored, path->namespace_name);
     json_auto_t *after = subjects_foreign(binding, path->namespace_name);
     return json_object_size(after) > 0 &&
-           (!json_equal(before, after) || !subjects_are_protected(stored));
+           (!json_equal(before, after) ||
+            json_object_get(field_at(stored, "metadata.annotations"), SUBJECTS_BY_TENANT) != NULL);
 }
 
 bool subjects_choose(struct api_request *request, const struct resource_path *path, json_t *json)
@@ -48,49 +48,50 @@ bool subjects_choose(struct api_request *request, const struct resource_path *pa
                                             .name = ""};
     if (access_may(request->api, &request->user, &everywhere))
         return true;
-    if (!subjects_are_by_tenant(request->api, path, json)) {
-        (void)json_object_del(json_object_get(json_object_get(json, "metadata"), "annotations"),
-                              SUBJECTS_BY_TENANT);
-        return true;
-    }
-    json_t *parent = json;
-    for (const char *const *key = (const char *const[]){"metadata", "annotations", NULL};
-         *key != NULL; key++) {
-        const json_t *child = json_object_get(parent, *key);
-        if (child == NULL || json_is_null(child))
-            (void)json_object_set_new(parent, *key, json_object());
-        parent = json_object_get(parent, *key);
-    }
-    (void)json_object_set_new(parent, SUBJECTS_BY_TENANT, json_string("true"));
+    if (subjects_are_by_tenant(request->api, path, json))
+        model_annotate(json, SUBJECTS_BY_TENANT, json_string("true"));
+    else
+        (void)json_object_del(field_at(json, "metadata.annotations"), SUBJECTS_BY_TENANT);
     return true;
 }
 
-/* Only a cluster administrator may learn which namespaces have their own credentials. Other writers
- * are warned of every account that the binding does not protect. */
-void subjects_warn(struct api_request *request, const json_t *binding, const char *namespace_name)
+/* The account of a trusted namespace is no tenant. Unless it comes with a chart, giving it another
+ * trusted namespace is still an explicit choice. */
+static bool account_is_new_writer(struct api *api, struct rbac_subject subject,
+                                  const json_t *binding)
 {
-    const json_t *subjects = json_object_get(binding, "subjects");
-    const bool is_owner = access_is_owner(&request->user);
-    buf_auto_t name = BUF_INIT, text = BUF_INIT;
-    for (size_t i = 0, foreign_count = 0; i < json_array_size(subjects) && text.size_bytes == 0 &&
-                                          foreign_count < SUBJECTS_WARNED_MAX;
-         i++) {
-        char own[MODEL_NAMESPACE_CHARS_MAX + 1];
-        const bool is_group = subject_read(json_array_get(subjects, i), namespace_name, &name);
-        if (sscanf(buf_text(&name),
-                   is_group ? SUBJECT_ACCOUNTS ":%63[^:]" : TOKEN_ACCOUNT "%63[^:]", own) != 1 ||
-            strcmp(own, namespace_name) == 0)
-            continue;
-        foreign_count++;
-        if (is_owner && access_has_tenants(request->api, own))
-            buf_printf(&text,
-                       "namespace %s has its own users, who can gain these permissions through "
-                       "pods that run as %.400s; see `shoal access list`",
-                       own, buf_text(&name));
-        else if (!is_owner && (is_group || !subjects_are_protected(binding)))
-            buf_printf(&text, "whoever can create pods in namespace %s gains these permissions",
-                       own);
+    const char *scope = field_text(binding, "metadata.namespace");
+    return scope[0] == '\0' ||
+           (json_object_get(field_at(binding, "metadata.annotations"), HELM_RELEASE) == NULL &&
+            trust_excludes_tenants(api, scope) && !trust_writes_everywhere(api, subject));
+}
+
+bool subjects_admit(struct api_request *request, const struct model_object *object,
+                    const json_t *binding, enum rules_power power)
+{
+    const char *scope = object->key.namespace_name;
+    buf_auto_t name = BUF_INIT, writer = BUF_INIT, warning = BUF_INIT;
+    char home[SUBJECT_HOME_BYTES];
+    if (scope[0] == '\0' && power == RULES_GRANT)
+        return true;
+    JSON_ARRAY_FOREACH (item, json_object_get(binding, "subjects")) {
+        const struct rbac_subject subject = subject_read(item, scope, &name);
+        const bool is_foreign = subject_home(subject, home) && strcmp(home, scope) != 0;
+        const bool needs_trust = is_foreign && !subject_is_named_by_tenant(subject, binding);
+        if (needs_trust && !trust_allows_privilege(
+                               request, home, object,
+                               "it gives service accounts permissions outside their namespace"))
+            return false;
+        if (is_foreign && !needs_trust && warning.size_bytes == 0)
+            buf_printf(&warning, "whoever can create pods in namespace %s gains these permissions",
+                       home);
+        if (writer.size_bytes == 0 &&
+            (needs_trust ? account_is_new_writer(request->api, subject, binding)
+                         : trust_is_tenant_subject(request->api, scope, subject)))
+            buf_append_text(&writer, subject.name);
     }
-    if (text.size_bytes > 0)
-        respond_warning(request, buf_text(&text));
+    if (warning.size_bytes > 0)
+        respond_warning(request, buf_text(&warning));
+    return power != RULES_WRITE || writer.size_bytes == 0 ||
+           trust_allows_writer(request, scope, buf_text(&writer));
 }

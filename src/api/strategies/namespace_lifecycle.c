@@ -3,11 +3,15 @@
 #include <string.h>
 
 #include "auth/issuer.h"
+#include "auth/trust.h"
 #include "base/json_text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/annotation.h"
 #include "model/object/namespace.h"
 #include "resource/resource.h"
+#include "strategies.h"
 
 static const char *key_of(const char *name, char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
@@ -57,6 +61,73 @@ bool namespace_choose(struct api_request *request, const struct resource_path *p
                                              ? json_incref(field_at(stored, "spec.finalizers"))
                                              : initial_finalizers(json));
     return true;
+}
+
+/* ---- Trust */
+
+static bool may_change_trust(struct api_request *request, const struct model_object *object,
+                             struct trust was, struct trust is)
+{
+    const char *name = object->key.name;
+    const bool advances = is.usage > was.usage && !is.has_label;
+    if (is.has_label == was.has_label && is.usage <= was.usage)
+        return true;
+    /* An apply on the minority's side would not see a tenant that the majority has admitted. */
+    request->write->core_request.allows_minority = false;
+    request->write->core_request.commit = CORE_COMMIT_COORDINATED;
+    if (!access_is_owner(&request->user)) {
+        respond_failure(request, 403, "Forbidden", NULL,
+                        "namespaces \"%s\" is forbidden: only a cluster administrator can change "
+                        "whether a namespace is trusted with the nodes",
+                        name);
+        return false;
+    }
+    if (is.has_label && !was.has_label && was.usage == USED_BY_TENANTS)
+        respond_warning(request, "the namespace is now trusted: its tenants, and what they have "
+                                 "left in it, can get root access to the nodes");
+    const bool is_allowed =
+        !advances || is.usage == USED_BY_TOKENS ||
+        (is.usage == USED_BY_TENANTS
+             ? trust_allows_writer(request, name, "tenants")
+             : trust_allows_privilege(request, name, object, "it would become trusted"));
+    request->trust.usage = USED_BY_NOBODY; /* This write itself records it. */
+    return is_allowed;
+}
+
+bool namespace_keep_trust(struct api_request *request, const struct resource_path *path,
+                          struct model_object *object)
+{
+    struct api *api = request->api;
+    const char *name = object->key.name;
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct trust was = trust_of(api, name), is = trust_parse(body);
+    struct core_object stored = {.key = NULL};
+    buf_auto_t text = BUF_INIT;
+    if (!may_change_trust(request, object, was, is))
+        return false;
+    const bool confines = lookup_object(api->host.core, path->kind, "", name, &stored) &&
+                          access_is_owner(&request->user) &&
+                          model_pod_security_of(body, "enforce").level >
+                              model_pod_security_of(stored.body, "enforce").level;
+    enum trust_usage usage = is.usage > was.usage ? is.usage : was.usage;
+    if (confines && usage == USED_BY_ADMINISTRATORS)
+        usage = USED_BY_TOKENS;
+    if (usage != USED_BY_ADMINISTRATORS && trust_find_tenant(api, name, &text))
+        usage = USED_BY_TENANTS; /* A credential can be older than its namespace. */
+    const char *privilege = !is.has_label && (was.has_label || usage < was.usage)
+                                ? trust_find_privilege(api, name)
+                                : NULL;
+    if (privilege != NULL) {
+        buf_clear(&text);
+        buf_printf(&text, "tenants cannot write in the namespace while it has privileges: %s",
+                   privilege);
+        respond_warning(request, buf_text(&text));
+    }
+    if (usage == is.usage)
+        return true;
+    json_auto_t *json = model_body_parse(body);
+    model_annotate(json, MODEL_ANNOTATION_USED_BY, json_string(trust_usage_names[usage]));
+    return grant_reload(request, json, object);
 }
 
 /* ---- Admission */

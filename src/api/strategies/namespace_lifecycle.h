@@ -11,5 +11,8 @@ bool namespace_admits(struct api_request *request, const struct resource_path *p
                       const struct model_key *key);
 
 bool namespace_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+/* The `grant` hook. Carries over the recorded usage, and checks a change of trust. */
+bool namespace_keep_trust(struct api_request *request, const struct resource_path *path,
+                          struct model_object *object);
 
 #endif

@@ -329,11 +329,11 @@ bool escalation_allows_binding(struct api_request *request, const struct model_o
         role = (struct role){.rules = json_object_get(stored, "rules")};
         exists = stored != NULL;
     }
-    bool allowed = may_bind(request, &object->key, binding, exists ? &role : NULL) &&
-                   fits_rbac_limit(request, object);
-    if (allowed)
-        subjects_warn(request, binding, object->key.namespace_name);
-    return allowed;
+    const enum rules_power power = !exists                     ? RULES_READ
+                                   : role.level >= ACCESS_EDIT ? RULES_WRITE
+                                                               : rules_power_of(role.rules);
+    return may_bind(request, &object->key, binding, exists ? &role : NULL) &&
+           fits_rbac_limit(request, object) && subjects_admit(request, object, binding, power);
 }
 
 bool escalation_allows_role(struct api_request *request, const struct model_object *object)

@@ -1,12 +1,11 @@
 /* Secrets of type kubernetes.io/service-account-token. The node that receives the write adds a
- * token for the named account, for use outside the cluster. The token never has more rights than
- * the user who chose the account could have had (docs/adr/0142). */
+ * token for the named account, for use outside the cluster. */
 #include <string.h>
 
 #include "api/host/node.h"
-#include "api/tenants.h"
 #include "api/token.h"
 #include "auth/authorize.h"
+#include "auth/trust.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "kinds/kinds.h"
@@ -64,32 +63,18 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
     return true;
 }
 
-/* Adds a new token to `data`, unless the Secret comes from a tenant who could not get one now.
- * Sends an error response and returns false on failure. */
-static bool add_token(struct api_request *request, const json_t *secret, bool is_of_tenant,
-                      json_t *data)
+/* Adds a new token to `data`. Sends an error response and returns false on failure. */
+static bool add_token(struct api_request *request, const json_t *secret, json_t *data)
 {
     const char *namespace_name = field_text(secret, "metadata.namespace");
     const char *name = account_of(secret);
-    if (is_of_tenant && api_protects_account(request->api, namespace_name, name)) {
-        buf_auto_t text = BUF_INIT;
-        buf_printf(&text,
-                   "Secret %s/%s gets no token: service account \"%s\" is protected, and no "
-                   "cluster administrator chose it; delete the Secret, and create it without the "
-                   "annotation " ESCALATION_BY_TENANT,
-                   namespace_name, field_text(secret, "metadata.name"), name);
-        respond_warning(request, buf_text(&text));
-        return true;
-    }
-    if (!escalation_allows_account(request, namespace_name, name))
-        return false;
+    trust_note_usage(request, namespace_name, USED_BY_TOKENS);
     json_auto_t *account = serviceaccounts_find(request->api, namespace_name, name);
     const char *dry_run = request_query(request, "dryRun");
     bool good = account != NULL;
     if (good)
-        good = create_token(
-            request, secret, account,
-            is_of_tenant || escalation_confines_token(request, namespace_name, name), data);
+        good = create_token(request, secret, account,
+                            escalation_confines_token(request, namespace_name, name), data);
     else if (dry_run != NULL && dry_run[0] != '\0')
         /* Allow a missing account in a dry run, because the same manifest may create it. */
         good = true;
@@ -101,24 +86,9 @@ static bool add_token(struct api_request *request, const json_t *secret, bool is
     return good;
 }
 
-static bool has_tenant_mark(const json_t *secret)
-{
-    return json_object_get(field_at(secret, "metadata.annotations"), ESCALATION_BY_TENANT) != NULL;
-}
-
-/* Adds the token and the mark of a tenant. `before` is the stored Secret if it names the same
- * account. Otherwise the writer chooses the account, which needs the right to use it even if the
- * Secret has a token, because a restore replaces that. */
+/* Adds the token. `before` is the stored Secret if it names the same account. */
 static bool complete_secret(struct api_request *request, const json_t *before, json_t *secret)
 {
-    const bool is_of_tenant = has_tenant_mark(secret) || has_tenant_mark(before);
-    if (before == NULL &&
-        !escalation_allows_account(request, field_text(secret, "metadata.namespace"),
-                                   account_of(secret)))
-        return false;
-    if (is_of_tenant || (before == NULL && !access_is_owner(&request->user)))
-        (void)json_object_set_new(field_at(secret, "metadata.annotations"), ESCALATION_BY_TENANT,
-                                  json_string("true"));
     if (field_text(secret, "data.token")[0] != '\0')
         return true;
     if (json_object_get(secret, "data") == NULL)
@@ -126,7 +96,7 @@ static bool complete_secret(struct api_request *request, const json_t *before, j
     json_t *data = json_object_get(secret, "data");
     (void)json_object_del(data, "token");
     if (field_text(before, "data.token")[0] == '\0')
-        return add_token(request, secret, is_of_tenant, data);
+        return add_token(request, secret, data);
     (void)json_object_update_missing(data, json_object_get(before, "data"));
     return true;
 }

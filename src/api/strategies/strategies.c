@@ -10,20 +10,20 @@
 #include "floating/floating.h"
 #include "kinds/implicit.h"
 #include "namespace_lifecycle.h"
-#include "write/later_pods.h"
 #include "write/pod_writes.h"
 #include "write/write.h"
 
 static const struct strategy strategies[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.write_generated = pods_write, .choose = pod_choose},
     [MODEL_KIND_DAEMONSET] = {.finish = daemonset_count_templates},
-    [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.choose = autoscaler_choose},
     [MODEL_KIND_REPLICASET] = {.admit = escalation_allows_pinned_images},
     [MODEL_KIND_CONTROLLERREVISION] = {.admit = escalation_allows_pinned_images},
     [MODEL_KIND_JOB] = {.choose = job_choose},
     [MODEL_KIND_PIPELINE] = {.choose = pipeline_choose},
     [MODEL_KIND_PIPELINERUN] = {.choose = pipelinerun_choose},
-    [MODEL_KIND_NAMESPACE] = {.choose = namespace_choose, .admit = namespace_admit},
+    [MODEL_KIND_NAMESPACE] = {.choose = namespace_choose,
+                              .grant = namespace_keep_trust,
+                              .admit = namespace_admit},
     [MODEL_KIND_CONFIGMAP] = {.choose = root_ca_choose, .grant = compose_revision_mark},
     [MODEL_KIND_CLUSTERROLE] = {.admit = escalation_allows_role},
     [MODEL_KIND_ROLE] = {.admit = escalation_allows_role},

@@ -2,6 +2,7 @@
 #ifndef SHOAL_API_STRATEGIES_STRATEGIES_H
 #define SHOAL_API_STRATEGIES_STRATEGIES_H
 
+#include "auth/rule_set.h"
 #include "kinds/kinds.h"
 #include "write/stages.h"
 
@@ -35,10 +36,11 @@ bool pod_choose(struct api_request *request, const struct resource_path *path, j
 
 /* ---- bindings.c */
 /* The `choose` hook of RoleBindings. Marks one through which a tenant names an account of another
- * namespace, so that it does not protect that account. */
+ * namespace, so that it does not change the trust in that. */
 bool subjects_choose(struct api_request *request, const struct resource_path *path, json_t *json);
-/* Warns the writer of a binding if the users of another namespace can gain its permissions. */
-void subjects_warn(struct api_request *request, const json_t *binding, const char *namespace_name);
+/* Checks what a binding means for the trust in namespaces. Responds and returns false on denial. */
+bool subjects_admit(struct api_request *request, const struct model_object *object,
+                    const json_t *binding, enum rules_power power);
 
 /* ---- compose_revisions.c */
 bool compose_revision_mark(struct api_request *request, const struct resource_path *path,

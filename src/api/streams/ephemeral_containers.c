@@ -6,6 +6,7 @@
 
 #include "admission/admit.h"
 #include "api/host/exec.h"
+#include "auth/trust.h"
 #include "base/json_foreach.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -111,6 +112,10 @@ static void start(struct api_request *request, const struct wire_assignment *ass
     const struct api_host *host = &request->api->host;
     const char *dry_run = request_query(request, "dryRun");
     char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (trust_is_pending(request)) {
+        trust_store(request);
+        return;
+    }
     append_container(pod, container);
     if (dry_run != NULL && dry_run[0] != '\0') {
         respond_json(request, 200, json_incref(pod));

@@ -45,8 +45,7 @@ void target_route(struct api_request *request, const struct resource_path *path,
         pods_reject_unscheduled(request, path, consequence);
         return;
     }
-    if (!escalation_allows_entering(request, &assignment,
-                                    strcmp(path->subresource, "portforward") != 0))
+    if (!escalation_allows_entering(request, &assignment))
         return;
     if (!request->client.from_peer)
         access_log(request, verb, request->path);

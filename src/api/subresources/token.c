@@ -4,6 +4,7 @@
 #include "admission/admit.h"
 #include "api/token.h"
 #include "auth/authorize.h"
+#include "auth/trust.h"
 #include "base/json_foreach.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -89,9 +90,7 @@ static void issue_token(struct api_request *request, const struct resource_path 
     json_t *audiences = json_object_get(spec, "audiences");
     int64_t ttl_s = field_number(spec, "expirationSeconds", 3600);
     wall_ms_t now_wall_ms = host->now(host->context).wall_ms;
-    if (!is_valid_request(request, spec, ttl_s) ||
-        !escalation_allows_account(request, path->namespace_name, path->name) ||
-        !bind_pod(request, path, spec))
+    if (!is_valid_request(request, spec, ttl_s) || !bind_pod(request, path, spec))
         return;
     const struct token_claims claims = {
         .namespace_name = path->namespace_name,
@@ -109,6 +108,9 @@ static void issue_token(struct api_request *request, const struct resource_path 
         respond_error(request, ERROR_UNAVAILABLE, TOKEN_NO_KEY "; try again in a few seconds");
         return;
     }
+    if (trust_is_granted(request->api, path->namespace_name))
+        respond_warning(request, "the namespace is trusted with the nodes: a token that can write "
+                                 "in it gives root access to them");
     access_log(request, "token", path->name);
     json_t *response = present_request(&claims, spec, buf_text(&token));
     respond_json(request, 201, managed_response(request, spec, response));
@@ -150,6 +152,9 @@ static bool grant_token_request(struct write *write)
                   present_time(write->request->arrived_wall_ms)));
     if (!admit_objects(write, ADMISSION_VALIDATE, &write->body, NULL))
         return false;
+    trust_note_usage(write->request, write->path.namespace_name, USED_BY_TOKENS);
+    if (trust_is_pending(write->request))
+        return write_needs(write, WRITE_NEEDS_TRUST);
     issue_token(write->request, &write->path, write->current, write->body);
     return true;
 }

@@ -6,7 +6,7 @@
 #include "admission/plugins.h"
 #include "admission/port_conflicts.h"
 #include "admission/runtime_classes.h"
-#include "auth/authorize.h"
+#include "auth/trust.h"
 #include "kinds/kinds.h"
 #include "later_pods.h"
 #include "model/admission/pod_security.h"
@@ -132,29 +132,6 @@ static bool creates_no_pods(const struct model_kind_info *info, struct bytes bef
     return none;
 }
 
-/* Returns true if a change that `creates_no_pods` does not affect when or how often pods run
- * either, other than by stopping them. Any field that is not listed here counts as doing so. */
-static bool only_stops_pods(struct bytes before, struct bytes after)
-{
-    static const char *const counts[] = {"replicas", "parallelism"};
-    static const char *const switches[] = {"suspend", "paused"};
-    if (slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
-        return true;
-    json_auto_t *old = slice_parse(slice_member(before, "spec"));
-    json_auto_t *next = slice_parse(slice_member(after, "spec"));
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
-        (void)json_object_del(old, counts[i]);
-        (void)json_object_del(next, counts[i]);
-    }
-    for (size_t i = 0; i < sizeof(switches) / sizeof(switches[0]); i++)
-        if (json_is_true(json_object_get(next, switches[i])) ||
-            !json_is_true(json_object_get(old, switches[i]))) {
-            (void)json_object_del(old, switches[i]);
-            (void)json_object_del(next, switches[i]);
-        }
-    return json_equal(old, next);
-}
-
 /* ---- Changes to a namespace's Pod Security level */
 
 struct existing {
@@ -267,8 +244,6 @@ static bool jobs_are_allowed(struct api_request *request, const char *owner_key,
 bool admission_allows_privileges(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    if (!escalation_allows_pods(request, &object->key, body))
-        return false;
     const struct model_pod_security enforced =
         model_pod_security_of(namespace_body(request->api, object->key.namespace_name), "enforce");
     struct model_issues issues = {.items = NULL};
@@ -278,7 +253,7 @@ bool admission_allows_privileges(struct api_request *request, const struct model
     else
         respond_issues(request, 403, "Forbidden", &issues);
     model_issues_fini(&issues);
-    return allowed;
+    return allowed && trust_allows_pods(request, object);
 }
 
 bool admission_allows_usage(struct api_request *request, const char *key,
@@ -337,11 +312,6 @@ bool admission_allows(struct api_request *request, const char *key,
         warn_of_name(request, info, object->key.name);
     bool changes_pods = info->pod_keys == NULL || !creates_no_pods(info, before, after) ||
                         (info->scalable && raises_decided_count(api, key, before, after));
-    if (!changes_pods && info->standalone)
-        return escalation_allows_metadata(request, &object->key, before, after);
-    if (!changes_pods && !only_stops_pods(before, after) &&
-        !escalation_allows_pods(request, &object->key, after))
-        return false;
     if ((changes_pods && !admission_allows_usage(request, key, object)) ||
         !later_pods_allow(request, key, object, changes_pods))
         return false;

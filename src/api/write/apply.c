@@ -1,14 +1,8 @@
 /* Server-side apply: merges the request into the stored object (model/patch/managed_fields.h). */
 #include <string.h>
 
-#include "auth/authorize.h"
-#include "base/bytes.h"
-#include "base/json_foreach.h"
 #include "managers.h"
-#include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_writer.h"
-#include "model/object/authors.h"
 #include "model/patch/patch.h"
 #include "resource/resource.h"
 #include "write.h"
@@ -58,54 +52,6 @@ static void require_majority_if_irreversible(struct write *write, const json_t *
     write->core_request.commit = CORE_COMMIT_COORDINATED;
 }
 
-static json_t *template_of(const struct model_kind_info *kind, json_t *object)
-{
-    for (const char *const *key = kind->pod_keys; *key != NULL; key++)
-        object = json_object_get(object, *key);
-    return object;
-}
-
-static bool is_complete(const json_t *template)
-{
-    const json_t *containers = field_at(template, "spec.containers");
-    JSON_ARRAY_FOREACH (container, containers)
-        if (field_at(container, "image") == NULL)
-            return false;
-    return json_array_size(containers) > 0;
-}
-
-static bool gains_privileges(struct api *api, const struct model_key *key, const json_t *live,
-                             const json_t *merged)
-{
-    buf_auto_t before = BUF_INIT, after = BUF_INIT, reason = BUF_INIT;
-    model_json_write_sorted(live, &before);
-    model_json_write_sorted(merged, &after);
-    const bool has_authors =
-        json_object_get(field_at(live, "metadata.annotations"), MODEL_ANNOTATION_AUTHORS) != NULL;
-    return (has_authors && model_needs_administrator(bytes_of_buf(&after), &reason)) ||
-           escalation_is_gained(api, key, bytes_of_buf(&before), bytes_of_buf(&after), &reason);
-}
-
-/* A merge keeps the containers that a tenant has added to a pod template. They must not get the
- * privileges that an administrator applies, so the applied template then replaces the merged one.
- * Returns true in that case. */
-static bool drop_foreign_fields(struct api_request *request, const struct model_key *key,
-                                json_t *live, json_t *config, json_t *merged)
-{
-    const struct model_kind_info *kind = model_kind_info(key->kind);
-    if (kind->pod_keys == NULL || kind->standalone || !access_is_owner(&request->user))
-        return false;
-    json_t *applied = template_of(kind, config), *template = template_of(kind, merged);
-    if (!is_complete(applied) || json_equal(template, template_of(kind, live)) ||
-        !gains_privileges(request->api, key, live, merged))
-        return false;
-    json_auto_t *copy = json_deep_copy(applied);
-    (void)json_object_clear(template);
-    (void)json_object_update(template, copy);
-    (void)json_object_del(field_at(merged, "metadata.annotations"), MODEL_ANNOTATION_AUTHORS);
-    return true;
-}
-
 bool apply_merge(struct write *write)
 {
     struct api_request *request = write->request;
@@ -125,9 +71,6 @@ bool apply_merge(struct write *write)
     (void)write_keep(&write->document, merged);
     if (write->live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
         (void)json_object_del(json_object_get(merged, "metadata"), "resourceVersion");
-    else
-        write->has_replaced_template =
-            drop_foreign_fields(request, &key, write->live, write->config, merged);
     require_majority_if_irreversible(write, merged);
     return converter_succeeded(&author.converter) && write_document(write);
 }

@@ -8,7 +8,6 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
-#include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "model/object/scale_decision.h"
@@ -145,22 +144,6 @@ static bool custom_target_is_allowed(struct api_request *request, const char *na
     return allowed;
 }
 
-/* Rejects a tenant's autoscaler that an administrator writes again, as a restore does, for a
- * target that the tenant may not scale. */
-static bool author_may_scale(struct api_request *request, const struct model_object *autoscaler,
-                             const struct model_object *target)
-{
-    if (!access_is_owner(&request->user) ||
-        !is_annotated(body_of(autoscaler), ESCALATION_BY_TENANT, "true") ||
-        !escalation_excludes_tenants(request->api, &target->key, body_of(target)))
-        return true;
-    respond_failure(request, 403, "Forbidden", NULL,
-                    "horizontalpodautoscalers \"%s\" is forbidden: a user who may not scale %s has "
-                    "written it; review it, and remove the annotation " ESCALATION_BY_TENANT,
-                    autoscaler->key.name, target->key.name);
-    return false;
-}
-
 /* Admits an autoscaler as if the user had scaled its target up. */
 static bool target_is_allowed(struct api_request *request, const char *key,
                               const struct model_object *autoscaler)
@@ -186,107 +169,11 @@ static bool target_is_allowed(struct api_request *request, const char *key,
             continue;
         target.canonical = mem_strndup((const char *)body.data, body.size_bytes);
         target.size_bytes = body.size_bytes;
-        allowed = author_may_scale(request, autoscaler, &target) &&
-                  admission_allows_usage(request, text, &target) &&
+        allowed = admission_allows_usage(request, text, &target) &&
                   rollbacks_are_allowed(request, text, &target, true);
         mem_free(target.canonical);
     }
     return allowed;
-}
-
-/* A tenant cannot remove the annotation, because each of its writes sets it again. */
-bool autoscaler_choose(struct api_request *request, const struct resource_path *path, json_t *json)
-{
-    (void)path;
-    if (!access_is_owner(&request->user))
-        model_annotate(json, ESCALATION_BY_TENANT, json_string("true"));
-    return true;
-}
-
-static bool find_marked(void *context, const struct core_object *autoscaler)
-{
-    bool *found = context;
-    *found = is_annotated(autoscaler->body, ESCALATION_BY_TENANT, "true");
-    return !*found;
-}
-
-/* Returns true if a user other than a cluster administrator may have written an autoscaler of the
- * namespace. That is assumed if the namespace has tenants. */
-static bool has_tenant_autoscalers(struct api *api, const char *namespace_name)
-{
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    bool found = false;
-    core_each_object(api->host.core,
-                     model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix),
-                     find_marked, &found);
-    return found || access_has_tenants(api, namespace_name);
-}
-
-struct scaler_search {
-    const struct model_key *target;
-    int64_t replicas;
-    struct buf key; /* The first object that can give the target more than `replicas`. */
-};
-
-static bool find_autoscaler(void *context, const struct core_object *object)
-{
-    struct scaler_search *search = context;
-    json_auto_t *spec = slice_parse(slice_member(object->body, "spec"));
-    if (strcmp(field_text(spec, "scaleTargetRef.name"), search->target->name) == 0 &&
-        strcmp(field_text(spec, "scaleTargetRef.kind"),
-               model_kind_info(search->target->kind)->name) == 0 &&
-        field_number(spec, "maxReplicas", 0) > search->replicas)
-        buf_append_text(&search->key, object->key);
-    return search->key.size_bytes == 0;
-}
-
-/* A decision outlasts its autoscaler. */
-static bool decision_is_allowed(struct api_request *request, const char *key,
-                                const struct model_object *workload)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!model_decision_key(key, text) ||
-        model_effective_replicas(object_body(request->api, text), body_of(workload)) <=
-            model_stored_replicas(body_of(workload)))
-        return true;
-    respond_failure(request, 403, "Forbidden", NULL,
-                    "%s \"%s\" is forbidden: the users of the namespace may not scale these pods, "
-                    "but may have chosen their number through an autoscaler; set spec.replicas",
-                    model_kind_info(workload->key.kind)->plural, workload->key.name);
-    return false;
-}
-
-/* An autoscaler was admitted only for the target that it had then, if any. So a workload cannot
- * become one that the namespace's users may not scale while one of them may have written its
- * autoscaler. */
-static bool autoscaler_is_allowed(struct api_request *request, const char *key,
-                                  const struct model_object *workload)
-{
-    struct api *api = request->api;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct bytes before = object_body(api, key);
-    if (!has_tenant_autoscalers(api, workload->key.namespace_name) ||
-        !escalation_excludes_tenants(api, &workload->key, body_of(workload)) ||
-        (before.size_bytes > 0 && escalation_excludes_tenants(api, &workload->key, before)))
-        return true;
-    json_auto_t *replicas =
-        slice_parse(slice_member(slice_from_member(body_of(workload), "spec"), "replicas"));
-    struct scaler_search search = {.target = &workload->key,
-                                   .replicas = json_integer_value(replicas)};
-    core_each_object(
-        api->host.core,
-        model_key_prefix(&model_kind_horizontalpodautoscaler, workload->key.namespace_name, text),
-        find_autoscaler, &search);
-    bool allowed = search.key.size_bytes == 0;
-    if (!allowed)
-        respond_failure(request, 403, "Forbidden", NULL,
-                        "%s \"%s\" is forbidden: the users of the namespace may not scale these "
-                        "pods, but may have written %s; delete that first, and create the "
-                        "autoscaler after the workload",
-                        model_kind_info(workload->key.kind)->plural, workload->key.name,
-                        buf_text(&search.key));
-    buf_fini(&search.key);
-    return allowed && decision_is_allowed(request, key, workload);
 }
 
 bool later_pods_allow(struct api_request *request, const char *key,
@@ -295,6 +182,5 @@ bool later_pods_allow(struct api_request *request, const char *key,
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     if (info->autoscales)
         return target_is_allowed(request, key, object);
-    return (!info->scalable || !changes_pods || autoscaler_is_allowed(request, key, object)) &&
-           rollbacks_are_allowed(request, key, object, changes_pods);
+    return rollbacks_are_allowed(request, key, object, changes_pods);
 }

@@ -9,7 +9,5 @@
  * response and returns false on denial. */
 bool later_pods_allow(struct api_request *request, const char *key,
                       const struct model_object *object, bool changes_pods);
-/* The `choose` hook of autoscalers. Marks one whose writer is not a cluster administrator. */
-bool autoscaler_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 #endif

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "admission/admit.h"
-#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/conflict.h"
 #include "kinds/kinds.h"
@@ -120,8 +119,7 @@ static bool build_update(struct api_request *request, const struct model_object 
     const bool gains_finalizer = !model_deletion_of(before).has_finalizers &&
                                  model_deletion_of(bytes_of_buf(ret_body)).has_finalizers;
     if (update == MODEL_MIRROR_KEPT)
-        return escalation_allows_metadata(request, &object->key, before, core_request->body) &&
-               (!gains_finalizer || quotas_allow(request, core_request->key, &after));
+        return !gains_finalizer || quotas_allow(request, core_request->key, &after);
     /* The workload replaces a released pod, so the namespace gains one. */
     return admission_allows_usage(request, core_request->key, object);
 }

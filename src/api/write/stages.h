@@ -33,6 +33,7 @@ enum write_need {
     WRITE_NEEDS_CONVERSION, /* A conversion webhook's answer to `question`. */
     WRITE_NEEDS_FORWARDING, /* To `quota_coordinator`, which then responds. */
     WRITE_NEEDS_QUOTA_TURN, /* The end of earlier writes that use the quotas of `key`. */
+    WRITE_NEEDS_TRUST,      /* A Namespace that records the usage in `request->trust`. */
     WRITE_NEEDS_COMMIT,     /* The `outcome` of `core_request`. */
     WRITE_NEEDS_REREAD,     /* Only time on the event loop, to read the object again. */
 };
@@ -114,11 +115,10 @@ struct write {
         json_t *written; /* The validated status of `body`. */
         json_t *next;    /* The body to store. */
     } status;
-    bool is_unnamed;            /* The client has left the name to the server. */
-    bool is_mutated;            /* A webhook has changed `document`. */
-    bool has_checked_fields;    /* The client's unknown and duplicate fields have been reported. */
-    bool has_replaced_template; /* An apply has dropped the stored pod template. */
-    bool is_admitted;           /* Admission has seen `body`, and need not see the object. */
+    bool is_unnamed;         /* The client has left the name to the server. */
+    bool is_mutated;         /* A webhook has changed `document`. */
+    bool has_checked_fields; /* The client's unknown and duplicate fields have been reported. */
+    bool is_admitted;        /* Admission has seen `body`, and need not see the object. */
     struct preconditions preconditions;
     struct core_request core_request; /* Points only into this structure. */
     /* Optional. Takes ownership of the written object, and returns the body of the response. */

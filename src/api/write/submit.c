@@ -1,9 +1,12 @@
 /* The last stages of a write: the review, the commit and the response. */
 #include <string.h>
 
+#include "api/token.h"
 #include "api/vault.h"
 #include "auth/authorize.h"
 #include "auth/creators.h"
+#include "auth/trust.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "custom/conversion.h"
@@ -295,12 +298,23 @@ static bool conclude_write(struct write *write)
     return is_done;
 }
 
+/* A tenant can also get its access in ways that record nothing, such as a change of its role. */
+static bool record_trust(struct write *write)
+{
+    struct api_request *request = write->request;
+    const struct access_attrs attrs = access_attrs_of(request);
+    const enum trust_usage usage = trust_of(write->api, attrs.namespace_name).usage;
+    if (usage < USED_BY_ADMINISTRATORS && !write->path.kind->unreplicated &&
+        request->caller.role != ACCESS_NOBODY &&
+        !string_has_prefix(request->caller.name, TOKEN_ACCOUNT) &&
+        trust_is_local_write(write->api, &request->caller, &attrs))
+        trust_note_usage(request, attrs.namespace_name, USED_BY_TENANTS);
+    return !trust_is_pending(request) || write_needs(write, WRITE_NEEDS_TRUST);
+}
+
 const struct write_stage write_submit_stages[] = {
-    {WRITE_REVIEWING, admit_submission},
-    {WRITE_REVIEWING, quota_coordinator_admits},
-    {WRITE_COMMITTING, seal_body},
-    {WRITE_COMMITTING, record_base},
-    {WRITE_COMMITTING, commit},
-    {WRITE_RESPONDING, conclude_write},
-    WRITE_STAGES_END,
+    {WRITE_REVIEWING, admit_submission}, {WRITE_REVIEWING, quota_coordinator_admits},
+    {WRITE_REVIEWING, record_trust},     {WRITE_COMMITTING, seal_body},
+    {WRITE_COMMITTING, record_base},     {WRITE_COMMITTING, commit},
+    {WRITE_RESPONDING, conclude_write},  WRITE_STAGES_END,
 };

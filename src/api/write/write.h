@@ -16,7 +16,7 @@ bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *re
  * denial. */
 bool admission_allows(struct api_request *request, const char *key,
                       const struct model_object *object);
-/* Checks an object with a pod template against the user's privileges and against Pod Security. */
+/* Checks an object with a pod template against the level of its namespace and the trust in it. */
 bool admission_allows_privileges(struct api_request *request, const struct model_object *object);
 /* The checks of `admission_allows` that are skipped if a write neither changes nor adds pods. */
 bool admission_allows_usage(struct api_request *request, const char *key,

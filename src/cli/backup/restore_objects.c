@@ -193,6 +193,12 @@ static int replace(const struct restore *restore, struct backup_object *object, 
     if (restore_write(restore, object, json, current, dry_run, &changed, error) < 0 &&
         restore->overwrite)
         return -1;
+    if (restore->dry_run && model_kind_info(object->key.kind)->defines_namespace)
+        /* The usage, which a real run would have written by now, is no difference. */
+        changed = changed && !(json_equal(field_at(json, "metadata.labels"),
+                                          field_at(current, "metadata.labels")) &&
+                               json_equal(field_at(json, "metadata.annotations"),
+                                          field_at(current, "metadata.annotations")));
     /* An earlier run may have stopped between the two writes. */
     if ((!changed || restore->overwrite) && json_object_get(current, "status") == NULL &&
         restore_write_status(restore, object, error) < 0)
@@ -275,6 +281,8 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
         error->code != ERROR_NOT_FOUND)
         /* A user may be allowed to restore custom objects, but not to read their definition. */
         return object->is_implied && kind->defines_resource && error->code == ERROR_DENIED ? 0 : -1;
+    if (restore_write_usage(restore, object, &current, error) < 0)
+        return -1;
     const char *reason = current != NULL && object->is_implied ? NULL : why_omit(object);
     int result = reason != NULL ? 0 : restore_prepare(restore, object, &json, error);
     keep_for_claim(object, json, current);

@@ -5,7 +5,9 @@
 #include "base/json_list.h"
 #include "client/catalog.h"
 #include "client/resource.h"
+#include "model/admission/grants.h"
 #include "model/encoding/json_field.h"
+#include "model/object/annotation.h"
 #include "model/object/backup.h"
 #include "model/object/storage_class.h"
 #include "output/output.h"
@@ -87,9 +89,7 @@ static int send_document(const struct restore *restore, struct client_request re
     unsigned status = 0;
     request.path = buf_text(path);
     request.json = document;
-    /* The cluster warns about dropped fields, and about a token that it has withheld. */
-    const bool warns =
-        is_custom || strcmp(field_text(document, "type"), BACKUP_TOKEN_SECRET_TYPE) == 0;
+    const bool warns = is_custom; /* The cluster warns about dropped fields. */
     int result = send_once(restore, &request, warns, &status, ret_changed, error);
     if (is_custom && status == 422) {
         buf_append_text(path, "&schemaValidation=Ignore");
@@ -116,6 +116,25 @@ static int write_once(const struct restore *restore, const struct backup_object 
     const struct client_request request = {.method = exists ? "PUT" : "POST",
                                            .content_type = "application/json"};
     return send_document(restore, request, &path, json, kind->is_custom, ret_changed, error);
+}
+
+int restore_write_usage(const struct restore *restore, const struct backup_object *object,
+                        json_t **current, struct error *error)
+{
+    json_t *saved =
+        json_object_get(field_at(object->json, "metadata.annotations"), MODEL_ANNOTATION_USED_BY);
+    buf_auto_t path = BUF_INIT;
+    if (!model_kind_info(object->key.kind)->defines_namespace || *current == NULL ||
+        saved == NULL || (restore->overwrite && !object->is_implied) ||
+        json_equal(saved, json_object_get(field_at(*current, "metadata.annotations"),
+                                          MODEL_ANNOTATION_USED_BY)))
+        return 0;
+    json_t *json = *current;
+    *current = NULL;
+    model_annotate(json, MODEL_ANNOTATION_USED_BY, json_incref(saved));
+    resource_path(&model_kind_namespace, NULL, object->key.name, &path);
+    buf_printf(&path, "?fieldManager=shoal%s", restore->dry_run ? "&dryRun=All" : "");
+    return client_call_json(restore->client, "PUT", buf_text(&path), json, current, error);
 }
 
 /* A PVC without a class keeps the built-in one, even if another one has become the default. It

@@ -23,6 +23,10 @@ int restore_prepare(const struct restore *restore, const struct backup_object *o
 /* POSTs the object, or PUTs it over `current`. `*ret_changed` is false if nothing changed. */
 int restore_write(const struct restore *restore, const struct backup_object *object, json_t *json,
                   const json_t *current, bool dry_run, bool *ret_changed, struct error *error);
+/* Gives an existing Namespace the usage that the backup records, and updates `*current`. This fails
+ * if it would bring the objects of tenants together with privileges. Ignores other kinds. */
+int restore_write_usage(const struct restore *restore, const struct backup_object *object,
+                        json_t **current, struct error *error);
 /* Writes the status of a custom object, in which operators keep state such as the identifiers of
  * what they have provisioned. If there is no status subresource, it was written with the object. */
 int restore_write_status(const struct restore *restore, const struct backup_object *object,

@@ -28,16 +28,22 @@ static int create(struct cli *cli, const struct cli_arguments *arguments, json_t
     const char *ttl = cli_value(arguments, "ttl");
     if (ttl != NULL && duration_parse(ttl, &ttl_ms, error) < 0)
         return error_prefix(error, "--ttl");
-    json_t *body = json_pack("{s:s, s:s, s:s}", "name", cli_operand(arguments, 0), "role",
-                             cli_value(arguments, "role"), "namespace",
-                             namespace_name != NULL ? namespace_name : "");
+    json_auto_t *body = json_pack("{s:s, s:s, s:s}", "name", cli_operand(arguments, 0), "role",
+                                  cli_value(arguments, "role"), "namespace",
+                                  namespace_name != NULL ? namespace_name : "");
     if (ttl != NULL)
         (void)json_object_set_new(body, "ttlSeconds", json_integer((json_int_t)(ttl_ms / 1000)));
-    if (cli_connect(cli, arguments, &client, error) < 0) {
-        json_decref(body);
+    const struct client_request request = {
+        .method = "POST", .path = ACCESS_PATH, .content_type = "application/json", .json = body};
+    struct client_response response;
+    if (cli_connect(cli, arguments, &client, error) < 0 ||
+        client_fetch(client, &request, &response, error) < 0)
         return -1;
-    }
-    return client_call_json(client, "POST", ACCESS_PATH, body, ret_response, error);
+    *ret_response = json_loads(buf_text(&response.body), 0, NULL);
+    for (size_t i = 0; i < response.warnings_count; i++)
+        output_warning(cli, response.warnings[i]);
+    client_response_fini(&response);
+    return *ret_response != NULL ? 0 : error_set(error, ERROR_CORRUPT, "the response is not JSON");
 }
 
 static int run_create(struct cli *cli, const struct cli_arguments *arguments)
@@ -68,11 +74,8 @@ const struct cli_command command_access_create = {
     .description =
         "Prints an API token for kubectl's --token or a Bearer header. The token is valid on "
         "every\n"
-        "node until it expires or is revoked. Nodes store only its hash. The edit role cannot "
-        "create\n"
-        "pods with root access to a node. Neither can a namespace admin, who can create "
-        "credentials\n"
-        "for that namespace.\n\n"
+        "node until it expires or is revoked. Nodes store only its hash. Whoever can write in a\n"
+        "trusted namespace, or in all namespaces, can get root access to the nodes.\n\n"
         "The view role reads everything except Secrets, edit also writes, admin is unrestricted, "
         "and\n"
         "none has only what RoleBindings grant to NAME.",
@@ -83,6 +86,21 @@ const struct cli_command command_access_create = {
     .remote = true,
     .run = run_create,
 };
+
+static void show_trusted(struct cli *cli, const json_t *items)
+{
+    table_auto_t table = TABLE_INIT;
+    TABLE_COLUMNS(&table, "NAMESPACE", "TRUSTED WITH THE NODES", "THROUGH");
+    JSON_ARRAY_FOREACH (item, items) {
+        const char *scope = field_text(item, "namespace");
+        table_cell(&table, TONE_NONE, "%s", scope[0] != '\0' ? scope : "*");
+        table_cell(&table, TONE_BOLD, "%s%s", field_text(item, "name"),
+                   field_true(item, "suspended") ? " (suspended: can only view)" : "");
+        table_cell(&table, TONE_NONE, "%s", field_text(item, "reason"));
+    }
+    (void)fputc('\n', cli->io.out);
+    table_print(&table, cli, true);
+}
 
 static void show_list(struct cli *cli, const json_t *list)
 {
@@ -101,6 +119,8 @@ static void show_list(struct cli *cli, const json_t *list)
     }
     table_print_or(&table, cli, cli->io.out,
                    "No credentials found. Only root on the nodes has access.");
+    if (json_array_size(field_at(list, "trusted")) > 0)
+        show_trusted(cli, field_at(list, "trusted"));
 }
 
 static const struct cli_option list_options[] = {
@@ -116,7 +136,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_access_list = {
     .name = "access list",
     .synopsis = "",
-    .summary = "List API credentials with their roles and expiration",
+    .summary = "List API credentials, and who is trusted with the nodes",
     .description = "Tokens are not shown. The root user on a node does not need one.",
     .options = list_options,
     .remote = true,

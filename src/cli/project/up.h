@@ -102,10 +102,6 @@ int up_reserve_configs(const struct up *up, long revision, struct error *error);
 int up_reclaim_template(const struct up *up, const json_t *live, struct error *error);
 /* Gives the workload exactly the template of `manifest`. An apply would keep other fields. */
 int up_replace_template(const struct project *project, const json_t *manifest, struct error *error);
-/* If `manifest` gives a workload privileges that its editors lack, replaces the workload's
- * template, to which they may have added a container. Also gives `manifest` a resourceVersion, so
- * that applying it fails with ERROR_CONFLICT if they have written the workload since. */
-int up_drop_tenant_fields(const struct project *project, json_t *manifest, struct error *error);
 
 /* up_apply.c: checks that no object belongs to someone else, and that the API accepts them all.
  * Changes nothing in the cluster but field managers. Fills in `live` and `routes`. */

@@ -13,7 +13,6 @@
 /* Each step relies on the ones before it, so no write may be accepted without its coordinator. */
 #define QUERY        "?fieldManager=" UP_MANAGER "&fieldValidation=Strict&force=true&coordinated=true"
 #define RESULT_BYTES sizeof(((struct client_response *)NULL)->result)
-#define ATTEMPTS_MAX 5
 
 static int prefix_title(const json_t *object, struct error *error)
 {
@@ -312,19 +311,11 @@ static int restart(const struct project *project, struct applied *applied, struc
 static int apply_rollout(const struct up *up, const struct up_service *service,
                          struct applied *ret_applied, struct error *error)
 {
-    const json_t *workload = service->compose->workload;
+    json_t *workload = service->compose->workload;
     if (up->is_rollback && up_needs_administrator(service->live) &&
         !up_needs_administrator(workload) && up_replace_template(&up->project, workload, error) < 0)
         return -1;
-    for (int attempt = 1;; attempt++) {
-        json_auto_t *manifest = json_deep_copy(workload);
-        int result = up_drop_tenant_fields(&up->project, manifest, error);
-        if (result == 0)
-            result = apply(up, manifest, up->project.is_dry_run, ret_applied, error);
-        if (result == 0 || error->code != ERROR_CONFLICT || attempt == ATTEMPTS_MAX)
-            return result;
-        *error = ERROR_INIT;
-    }
+    return apply(up, workload, up->project.is_dry_run, ret_applied, error);
 }
 
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error)

@@ -66,39 +66,6 @@ int up_replace_template(const struct project *project, const json_t *manifest, s
     const char *key = project_kind(manifest)->has_indirect_pods ? "jobTemplate" : "template";
     json_auto_t *patch = json_pack("[{s:s, s:s+, s:O?}]", "op", "replace", "path", "/spec/", key,
                                    "value", json_object_get(field_at(manifest, "spec"), key));
-    return project_write_as(project, "fieldManager=" UP_MANAGER "&replacesTemplate=true", "PATCH",
-                            manifest, PATCH_JSON, patch, error);
-}
-
-/* Replaces `*live` with the current workload, or with NULL if there is none. */
-static int read_again(const struct project *project, const json_t *manifest, json_t **live,
-                      struct error *error)
-{
-    json_decref(*live);
-    *live = NULL;
-    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
-                     project_name(manifest), live, error) < 0 &&
-        error->code != ERROR_NOT_FOUND)
-        return -1;
-    *error = ERROR_INIT;
-    return 0;
-}
-
-/* Reads the workload again, because it may have changed during the builds. */
-int up_drop_tenant_fields(const struct project *project, json_t *manifest, struct error *error)
-{
-    json_auto_t *live = NULL;
-    if (project->is_dry_run || !up_needs_administrator(manifest))
-        return 0;
-    int result = read_again(project, manifest, &live, error);
-    if (result == 0 && live != NULL && !up_needs_administrator(live) &&
-        (up_replace_template(project, manifest, error) < 0 ||
-         read_again(project, manifest, &live, error) < 0))
-        result = -1;
-    /* No object has the version 1, but an apply that creates the workload ignores it. */
-    (void)json_object_set_new(json_object_get(manifest, "metadata"), "resourceVersion",
-                              json_string(up_needs_administrator(live)
-                                              ? field_text(live, "metadata.resourceVersion")
-                                              : "1"));
-    return result;
+    return project_write_as(project, "fieldManager=" UP_MANAGER, "PATCH", manifest, PATCH_JSON,
+                            patch, error);
 }

@@ -1,5 +1,6 @@
 #include "model/admission/pod_security.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/ascii.h"
@@ -106,19 +107,25 @@ struct walk {
     bool warning;
     size_t count;
     model_privileges_t privileges;
+    const char *beyond_baseline; /* The name of a rule of that level that is violated, or NULL. */
     const struct model_grants *grants; /* May be NULL. */
 };
 
-static bool is_granted(const struct walk *walk, const char *resource, const char *name)
+const struct model_grantable model_grantables[MODEL_GRANTS_COUNT] = {
+    {"hostpaths", "host-path"}, {"capabilities", "capability"}, {"hostports", "host-port"}};
+
+static bool is_granted(const struct walk *walk, int kind, const char *name)
 {
     return walk->grants != NULL && name != NULL &&
-           walk->grants->allows(walk->grants->context, resource, name);
+           walk->grants->allows(walk->grants->context, &model_grantables[kind], name);
 }
 
 static void violate(struct walk *walk, enum rule rule, const struct model_path *path)
 {
     if (rules[rule].privilege != NULL)
         walk->privileges |= (model_privileges_t)1 << rule;
+    if (rules[rule].level == MODEL_POD_SECURITY_BASELINE)
+        walk->beyond_baseline = rules[rule].name;
     if (walk->checker == NULL || walk->security->level < rules[rule].level ||
         walk->security->minor < rules[rule].since)
         return;
@@ -183,7 +190,7 @@ static void check_added(struct walk *walk, enum rule rule, const json_t *capabil
     for (size_t i = 0; i < json_array_size(added); i++) {
         const char *name = json_string_value(json_array_get(added, i));
         if (name != NULL && !string_in_list(name, allowed) &&
-            (rule != RULE_CAPABILITIES || !is_granted(walk, MODEL_GRANT_CAPABILITIES, name)))
+            (rule != RULE_CAPABILITIES || !is_granted(walk, MODEL_GRANT_CAPABILITY, name)))
             violate(walk, rule, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "add"), i));
     }
 }
@@ -212,10 +219,14 @@ static void check_capabilities(struct walk *walk, const json_t *security,
 static void check_ports(struct walk *walk, const json_t *container, const struct model_path *path)
 {
     const json_t *ports = json_object_get(container, "ports");
-    for (size_t i = 0; i < json_array_size(ports); i++)
-        if (json_integer_value(json_object_get(json_array_get(ports, i), "hostPort")) != 0)
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        char port[24];
+        (void)snprintf(port, sizeof(port), "%lld",
+                       (long long)field_number(json_array_get(ports, i), "hostPort", 0));
+        if (strcmp(port, "0") != 0 && !is_granted(walk, MODEL_GRANT_HOST_PORT, port))
             violate(walk, RULE_HOST_PORT,
                     MODEL_PATH_KEY(MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "ports"), i), "hostPort"));
+    }
 }
 
 static void check_hosts(struct walk *walk, const json_t *handlers, const char *handler,
@@ -310,7 +321,7 @@ static void check_volumes(struct walk *walk, const json_t *spec, const struct mo
         JSON_OBJECT_FOREACH (kind, source, json_array_get(volumes, i)) {
             const struct model_volume_type *type = model_volume_type_find(kind);
             if (type != NULL && type->kind == MODEL_VOLUME_HOST_PATH &&
-                !is_granted(walk, MODEL_GRANT_HOST_PATHS, model_json_text(source, "path")))
+                !is_granted(walk, MODEL_GRANT_HOST_PATH, model_json_text(source, "path")))
                 violate(walk, RULE_HOST_PATH, MODEL_PATH_KEY(at, kind));
             if (!string_in_list(kind, kinds))
                 violate(walk, RULE_VOLUME_TYPES, MODEL_PATH_KEY(at, kind));
@@ -420,7 +431,7 @@ size_t model_pod_security_check(struct bytes canonical, const struct model_pod_s
 
 /* ---- Privileges */
 
-static model_privileges_t privileges_beyond(const json_t *pod, const struct model_grants *grants)
+model_privileges_t model_pod_privileges(const json_t *pod)
 {
     /* Requesting the first privilege of a pair implies the second. */
     static const struct {
@@ -428,17 +439,12 @@ static model_privileges_t privileges_beyond(const json_t *pod, const struct mode
     } implications[] = {{RULE_HOST_NETWORK, RULE_HOST_PORT},
                         {RULE_PRIVILEGED, RULE_CAPABILITIES},
                         {RULE_PRIVILEGED, RULE_SECCOMP}};
-    struct walk walk = {.checker = NULL, .grants = grants};
+    struct walk walk = {.checker = NULL};
     check_pod(&walk, pod, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
     for (size_t i = 0; i < MODEL_COUNT(implications); i++)
         if ((walk.privileges >> implications[i].requested & 1) != 0)
             walk.privileges |= (model_privileges_t)1 << implications[i].implied;
     return walk.privileges;
-}
-
-model_privileges_t model_pod_privileges(const json_t *pod)
-{
-    return privileges_beyond(pod, NULL);
 }
 
 /* Returns the pod or pod template of an object of any kind, or NULL. */
@@ -467,17 +473,18 @@ static const struct model_volume_type *find_remote_volume(const json_t *spec)
     return type;
 }
 
-bool model_exceeds_grants(struct bytes canonical, const struct model_grants *grants,
-                          struct buf *reason)
+enum model_excess model_excess_of(struct bytes canonical, const struct model_grants *grants,
+                                  struct buf *reason)
 {
     json_auto_t *root = slice_parse_hollow(canonical, true);
     const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
     const char *priority = model_json_text(spec, "priorityClassName");
-    model_privileges_t privileges =
-        pod != NULL ? privileges_beyond(pod, grants) & ~((model_privileges_t)1 << RULE_HOST_PORT)
-                    : 0;
+    struct walk walk = {.grants = grants};
+    check_pod(&walk, pod, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
+    const model_privileges_t privileges =
+        walk.privileges & ~((model_privileges_t)1 << RULE_HOST_PORT);
     const struct model_volume_type *remote = find_remote_volume(spec);
-    bool needs = true;
+    enum model_excess excess = MODEL_EXCESS_ROOT;
     if (privileges == (model_privileges_t)1 << RULE_SYSCTLS)
         buf_append_text(reason, "its pods set an unsafe sysctl, which can affect the whole node");
     else if (privileges != 0)
@@ -493,13 +500,15 @@ bool model_exceeds_grants(struct bytes canonical, const struct model_grants *gra
         buf_printf(reason, "the PriorityClass %s is reserved for the system (use another class)",
                    priority);
     else
-        needs = false;
-    return needs;
+        excess = walk.beyond_baseline != NULL ? MODEL_EXCESS_BASELINE : MODEL_EXCESS_NONE;
+    if (excess == MODEL_EXCESS_BASELINE)
+        buf_printf(reason, "its pods violate PodSecurity \"baseline\": %s", walk.beyond_baseline);
+    return excess;
 }
 
 bool model_needs_administrator(struct bytes canonical, struct buf *reason)
 {
-    return model_exceeds_grants(canonical, NULL, reason);
+    return model_excess_of(canonical, NULL, reason) == MODEL_EXCESS_ROOT;
 }
 
 model_privileges_t model_privilege_find(const char *name)

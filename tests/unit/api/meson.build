@@ -17,7 +17,7 @@ foreach name : ['calls', 'coordination', 'computed_status', 'credentials', 'esca
       link_args: name in ['escalation', 'pod_admission'] ? ['-Wl,--wrap=hash64'] : [],
       include_directories: include_directories('../../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach
-foreach name : ['authors', 'creators', 'failures', 'history']
+foreach name : ['creators', 'failures', 'history', 'trust']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep, c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach

@@ -22,6 +22,10 @@
 #define OWNER                                                                                      \
     "'ownerReferences':[{'apiVersion':'apps/v1','kind':'%s','name':'%s','uid':'%s',"               \
     "'controller':true}]"
+/* A tenant may not ask for it, but can still write beside a workload that has it. */
+#define PUBLISHED                                                                                  \
+    "'spec':{'containers':[{'name':'main','image':'web:1','ports':[{'containerPort':80,'hostPort'" \
+    ":22}],'resources':{'requests':{'cpu':'10m'}}}]}"
 #define SMALL SPEC("", "10m")
 
 static struct rig rig;
@@ -46,6 +50,20 @@ static void send_as(const char *token, const char *method, const char *url, cons
     ck_assert_msg(response.status == status, "%s %s: %d\n%s", method, url, response.status,
                   response.text);
     free(text);
+}
+
+/* Writes as an administrator. What a confined namespace rejects is written as if that had been
+ * trusted once. */
+static void plant(bool is_privileged, const char *method, const char *url, const char *body)
+{
+#define LEVEL(value) "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':" value "}}}"
+    if (is_privileged) {
+        send_as(NULL, method, url, body, 403);
+        send_as(NULL, "PATCH", "/api/v1/namespaces/default", LEVEL("'privileged'"), 200);
+    }
+    send_as(NULL, method, url, body, strcmp(method, "POST") == 0 ? 201 : 200);
+    if (is_privileged)
+        send_as(NULL, "PATCH", "/api/v1/namespaces/default", LEVEL("null"), 200);
 }
 
 static void settle(void)
@@ -111,11 +129,11 @@ START_TEST(a_release_is_admitted_like_scaling_up)
 {
     send_as(NULL, "POST", RBAC "/clusterrolebindings",
             "{'metadata':{'name':'b'},'roleRef':{'kind':'ClusterRole','name':'view'}}", 201);
-    send_as(NULL, "POST", DEPLOYMENTS, restrictions[_i].workload, 201);
-    send_as(NULL, restrictions[_i].method, restrictions[_i].url, restrictions[_i].body, 200);
+    plant(_i == 0, "POST", DEPLOYMENTS, restrictions[_i].workload);
+    plant(_i == 2, restrictions[_i].method, restrictions[_i].url, restrictions[_i].body);
     const struct identity pod = first_of(PODS);
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':2}}", 403);
-    send_as(tenant, "PATCH", pod.url, "{'metadata':{'labels':{'x':'y'}}}", 200);
+    send_as(tenant, "PATCH", pod.url, "{'metadata':{'labels':{'x':'y'}}}", _i == 1 ? 200 : 403);
     send_as(tenant, "PATCH", pod.url, "{'metadata':{'labels':{'app':'other'}}}", 403);
 }
 END_TEST
@@ -126,15 +144,14 @@ static const struct {
     bool by_tenant;
     const char *workload, *text;
 } forbidden[] = {
-    {false, WORKLOAD("'replicas':0,'paused':true,", SPEC("'hostPID':true,", "10m")), "hostPID"},
+    {false, WORKLOAD("'replicas':0,'paused':true,", PUBLISHED), "hostPort"},
     {true, WORKLOAD("'replicas':0,'paused':true,", SPEC("", "300m")), "300m"},
 };
 
 static void create_forbidden(int index)
 {
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'cpu':'100m'}}}", 201);
-    send_as(forbidden[index].by_tenant ? tenant : NULL, "POST", DEPLOYMENTS,
-            forbidden[index].workload, 201);
+    plant(!forbidden[index].by_tenant, "POST", DEPLOYMENTS, forbidden[index].workload);
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':1}}", 403);
 }
 
@@ -148,13 +165,13 @@ START_TEST(a_replica_set_does_not_lend_its_replicas_to_a_revision)
                    "},'spec':{'replicas':2," SELECTED(SMALL) "}}",
                    set.name, set.hash, "Deployment", owner.name, owner.uid);
     /* A deleted revision is written again at once, so replace it while it has another name. */
-    send_as(NULL, "PATCH", DEPLOYMENTS "/w",
-            "{'spec':{'template':{'metadata':{'labels':{'x':'y'}}}}}", 200);
+    plant(_i == 0, "PATCH", DEPLOYMENTS "/w",
+          "{'spec':{'template':{'metadata':{'labels':{'x':'y'}}}}}");
     settle();
     send_as(tenant, "DELETE", set.url, NULL, 200);
     send_as(tenant, "POST", SETS, body, 201);
-    send_as(NULL, "PATCH", DEPLOYMENTS "/w",
-            "{'spec':{'template':{'metadata':{'labels':{'x':null}}}}}", 200);
+    plant(_i == 0, "PATCH", DEPLOYMENTS "/w",
+          "{'spec':{'template':{'metadata':{'labels':{'x':null}}}}}");
     settle();
     send_as(tenant, "DELETE", PODS, NULL, 200);
     assert_no_pod_has(forbidden[_i].text);
@@ -205,10 +222,9 @@ START_TEST(a_rollback_does_not_take_the_template_of_a_replica_set)
     static const struct core_pod unready = {.state = WIRE_ASSIGNMENT_STATE_RUNNING};
     rig.pods_become = &unready;
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'cpu':'100m'}}}", 201);
-    send_as(forbidden[_i].by_tenant ? tenant : NULL, "POST", SETS,
-            _i == 0 ? WORKLOAD("'replicas':0,", SPEC("'hostPID':true,", "10m"))
-                    : WORKLOAD("'replicas':0,", SPEC("", "300m")),
-            201);
+    plant(_i == 0, "POST", SETS,
+          _i == 0 ? WORKLOAD("'replicas':0,", PUBLISHED)
+                  : WORKLOAD("'replicas':0,", SPEC("", "300m")));
     send_as(tenant, "PATCH", SETS "/w",
             "{'metadata':{'labels':{'app':'w'},'annotations':{'shoal.dev/rollout':'complete',"
             "'deployment.kubernetes.io/revision':'1'}}}",
@@ -229,9 +245,9 @@ START_TEST(an_autoscaler_is_admitted_like_scaling_up)
     static const char autoscaler[] =
         "{'metadata':{'name':'h'},'spec':{'maxReplicas':3,'scaleTargetRef':"
         "{'apiVersion':'apps/v1','kind':'Deployment','name':'w'}}}";
-    send_as(NULL, "POST", DEPLOYMENTS, restrictions[0].workload, 201);
+    plant(true, "POST", DEPLOYMENTS, WORKLOAD("", PUBLISHED));
     send_as(tenant, "POST", AUTOSCALERS, autoscaler, 403);
-    send_as(NULL, "POST", AUTOSCALERS, autoscaler, 201);
+    plant(true, "POST", AUTOSCALERS, autoscaler);
     send_as(tenant, "PATCH", AUTOSCALERS "/h", "{'spec':{'maxReplicas':4}}", 403);
     send_as(tenant, "PATCH", AUTOSCALERS "/h", "{'spec':{'maxReplicas':2}}", 200);
 }
@@ -247,11 +263,6 @@ START_TEST(an_autoscaler_cannot_wait_for_a_privileged_target)
     send_as(NULL, "POST", DEPLOYMENTS, restrictions[0].workload, 403);
     send_as(NULL, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 201);
     send_as(NULL, "PUT", DEPLOYMENTS "/w", restrictions[0].workload, 403);
-    send_as(tenant, "DELETE", AUTOSCALERS "/h", NULL, 200);
-    settle();
-    send_as(NULL, "PUT", DEPLOYMENTS "/w", restrictions[0].workload, 200);
-    send_as(NULL, "POST", AUTOSCALERS, AUTOSCALER("h", "3"), 201);
-    send_as(NULL, "PUT", DEPLOYMENTS "/w", WORKLOAD("", SPEC("'hostPID':true,", "20m")), 200);
 }
 END_TEST
 
@@ -265,9 +276,6 @@ START_TEST(an_autoscaler_cannot_wait_in_a_namespace_without_credentials)
     send_as(editor, "PATCH", AUTOSCALERS "/h", "{'metadata':{'annotations':null}}", 200);
     send_as(NULL, "DELETE", "/shoal/v1/access/editor", NULL, 200);
     send_as(NULL, "POST", DEPLOYMENTS, restrictions[0].workload, 403);
-    /* An administrator's own manifests can be in any order. */
-    send_as(NULL, "PUT", AUTOSCALERS "/h", AUTOSCALER("h", "3"), 200);
-    send_as(NULL, "POST", DEPLOYMENTS, restrictions[0].workload, 201);
 }
 END_TEST
 
@@ -279,19 +287,8 @@ START_TEST(a_restore_does_not_give_an_autoscaler_a_privileged_target)
     char *saved = json_dumps(response.json, 0);
     send_as(tenant, "DELETE", AUTOSCALERS "/h", NULL, 200);
     settle();
-    send_as(NULL, "POST", DEPLOYMENTS, restrictions[0].workload, 201);
+    plant(true, "POST", DEPLOYMENTS, restrictions[0].workload);
     send_as(NULL, "POST", AUTOSCALERS, saved, 403);
-    /* With --overwrite, a restore replaces a harmless autoscaler that the tenant has left. */
-    send_as(tenant, "POST", AUTOSCALERS,
-            "{'metadata':{'name':'h'},'spec':{'maxReplicas':1,'scaleTargetRef':"
-            "{'apiVersion':'apps/v1','kind':'Deployment','name':'other'}}}",
-            201);
-    send_as(NULL, "PUT", AUTOSCALERS "/h", saved, 403);
-    send_as(NULL, "PUT", DEPLOYMENTS "/w", WORKLOAD("", SMALL), 200);
-    send_as(NULL, "PUT", AUTOSCALERS "/h", saved, 200);
-    send_as(tenant, "DELETE", AUTOSCALERS "/h", NULL, 200);
-    settle();
-    send_as(NULL, "POST", AUTOSCALERS, saved, 201);
     free(saved);
 }
 END_TEST
@@ -307,9 +304,8 @@ END_TEST
 
 START_TEST(a_tenant_cannot_override_the_decision_for_privileged_pods)
 {
-    send_as(NULL, "POST", DEPLOYMENTS, WORKLOAD("'replicas':4,", SPEC("'hostPID':true,", "10m")),
-            201);
-    send_as(NULL, "POST", AUTOSCALERS, AUTOSCALER("h", "1"), 201);
+    plant(true, "POST", DEPLOYMENTS, WORKLOAD("'replicas':4,", PUBLISHED));
+    plant(true, "POST", AUTOSCALERS, AUTOSCALER("h", "1"));
     for (int i = 0; i < 4; i++)
         settle();
     send_as(tenant, "GET", DEPLOYMENTS "/w", NULL, 200);
@@ -340,9 +336,8 @@ START_TEST(an_abandoned_decision_does_not_escape_the_quota)
         "{hostPID: true}}}}",
         &response);
     ck_assert_int_eq(response.status, 403);
-    ck_assert_msg(strstr(response.text, "set spec.replicas") != NULL, "%s", response.text);
     /* The administrator's count overrides the tenant's decision, and frees the quota. */
-    send_as(NULL, "PUT", DEPLOYMENTS "/w", restrictions[0].workload, 200);
+    send_as(NULL, "PUT", DEPLOYMENTS "/w", WORKLOAD("", SMALL), 200);
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 201);
     send_as(tenant, "GET", DEPLOYMENTS "/w", NULL, 200);
     ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 1);
@@ -382,52 +377,50 @@ END_TEST
 /* In `object`, %s stands for the privilege. */
 static const struct {
     const char *collection, *object, *change;
-    bool only_stops;
 } timings[] = {
-    {JOBS, JOB("'suspend':true,"), "'suspend':false", false},
-    {JOBS, JOB("'suspend':true,"), "'suspend':null", false},
-    {JOBS, JOB(""), "'backoffLimit':99", false},
-    {JOBS, JOB("'activeDeadlineSeconds':60,"), "'activeDeadlineSeconds':null", false},
-    {JOBS, JOB(""), "'suspend':true", true},
-    {JOBS, JOB(""), "'parallelism':0", true},
-    {CRONJOBS, CRONJOB(""), "'schedule':'* * * * *'", false},
-    {CRONJOBS, CRONJOB("'suspend':true,"), "'schedule':'* * * * *'", false},
-    {CRONJOBS, CRONJOB("'suspend':true,"), "'suspend':false", false},
-    {CRONJOBS, CRONJOB("'concurrencyPolicy':'Forbid',"), "'concurrencyPolicy':'Allow'", false},
-    {CRONJOBS, CRONJOB(""), "'jobTemplate':{'spec':{'completions':50}}", false},
-    {CRONJOBS, CRONJOB(""), "'suspend':true", true},
-    {DEPLOYMENTS, RUNS_ALWAYS("'paused':true,"), "'paused':false", false},
-    {DEPLOYMENTS, RUNS_ALWAYS(""), "'strategy':{'rollingUpdate':{'maxSurge':9}}", false},
-    {DEPLOYMENTS, RUNS_ALWAYS(""), "'paused':true,'replicas':0", true},
-    {SETS, RUNS_ALWAYS(""), "'replicas':0", true},
+    {JOBS, JOB("'suspend':true,"), "'suspend':false"},
+    {JOBS, JOB("'suspend':true,"), "'suspend':null"},
+    {JOBS, JOB(""), "'backoffLimit':99"},
+    {JOBS, JOB("'activeDeadlineSeconds':60,"), "'activeDeadlineSeconds':null"},
+    {JOBS, JOB(""), "'suspend':true"},
+    {JOBS, JOB(""), "'parallelism':0"},
+    {CRONJOBS, CRONJOB(""), "'schedule':'* * * * *'"},
+    {CRONJOBS, CRONJOB("'suspend':true,"), "'schedule':'* * * * *'"},
+    {CRONJOBS, CRONJOB("'suspend':true,"), "'suspend':false"},
+    {CRONJOBS, CRONJOB("'concurrencyPolicy':'Forbid',"), "'concurrencyPolicy':'Allow'"},
+    {CRONJOBS, CRONJOB(""), "'jobTemplate':{'spec':{'completions':50}}"},
+    {CRONJOBS, CRONJOB(""), "'suspend':true"},
+    {DEPLOYMENTS, RUNS_ALWAYS("'paused':true,"), "'paused':false"},
+    {DEPLOYMENTS, RUNS_ALWAYS(""), "'strategy':{'rollingUpdate':{'maxSurge':9}}"},
+    {DEPLOYMENTS, RUNS_ALWAYS(""), "'paused':true,'replicas':0"},
+    {SETS, RUNS_ALWAYS(""), "'replicas':0"},
     {STATEFULSETS, RUNS_ALWAYS("'updateStrategy':{'type':'OnDelete'},"),
-     "'updateStrategy':{'type':'RollingUpdate'}", false},
-    {STATEFULSETS, RUNS_ALWAYS(""), "'replicas':0", true},
+     "'updateStrategy':{'type':'RollingUpdate'}"},
+    {STATEFULSETS, RUNS_ALWAYS(""), "'replicas':0"},
     {DAEMONSETS, RUNS_ALWAYS("'updateStrategy':{'type':'OnDelete'},"),
-     "'updateStrategy':{'type':'RollingUpdate'}", false},
+     "'updateStrategy':{'type':'RollingUpdate'}"},
 };
 #define TIMINGS_COUNT ((int)(sizeof(timings) / sizeof(timings[0])))
 
-START_TEST(a_tenant_can_only_stop_a_privileged_workload)
+START_TEST(a_tenant_cannot_change_a_privileged_workload)
 {
     const bool is_privileged = _i % 2 == 0;
     const char *object = timings[_i / 2].object, *gap = strstr(object, "%s");
     char body[1024], url[256];
     (void)snprintf(body, sizeof(body), "%.*s%s%s", (int)(gap - object), object,
                    is_privileged ? "'hostPID':true," : "", gap + 2);
-    send_as(NULL, "POST", timings[_i / 2].collection, body, 201);
+    plant(is_privileged, "POST", timings[_i / 2].collection, body);
     (void)snprintf(url, sizeof(url), "%s/w", timings[_i / 2].collection);
-    send_as(tenant, "PATCH", url, "{'metadata':{'labels':{'x':'y'}}}", 200);
     (void)snprintf(body, sizeof(body), "{'spec':{%s}}", timings[_i / 2].change);
-    send_as(tenant, "PATCH", url, body, is_privileged && !timings[_i / 2].only_stops ? 403 : 200);
+    send_as(tenant, "PATCH", url, body, is_privileged ? 403 : 200);
 }
 END_TEST
 
 START_TEST(a_pipeline_cannot_repeat_a_privileged_job_of_the_same_name)
 {
 #define STEPS "'steps':[{'name':'s','template':{" SPEC("'hostPID':true,", "10m") "}}]"
-    send_as(NULL, "POST", "/apis/shoal.dev/v1/namespaces/default/pipelineruns",
-            "{'metadata':{'name':'r'},'spec':{" STEPS "}}", 201);
+    plant(true, "POST", "/apis/shoal.dev/v1/namespaces/default/pipelineruns",
+          "{'metadata':{'name':'r'},'spec':{" STEPS "}}");
     (void)first_of(JOBS);
     send_as(tenant, "POST", "/apis/shoal.dev/v1/namespaces/default/pipelines",
             "{'metadata':{'name':'r'},'spec':{'schedule':'* * * * *'," STEPS "}}", 403);
@@ -441,8 +434,8 @@ END_TEST
 START_TEST(a_rollback_is_admitted_in_advance)
 {
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'cpu':'100m'}}}", 201);
-    send_as(NULL, "POST", DEPLOYMENTS,
-            _i == 0 ? restrictions[0].workload : WORKLOAD("", SPEC("", "90m")), 201);
+    plant(_i == 0, "POST", DEPLOYMENTS,
+          _i == 0 ? WORKLOAD("", PUBLISHED) : WORKLOAD("", SPEC("", "90m")));
     settle();
     const struct identity old = first_of(SETS);
     static const struct core_pod unready = {.state = WIRE_ASSIGNMENT_STATE_RUNNING};
@@ -450,9 +443,9 @@ START_TEST(a_rollback_is_admitted_in_advance)
     send_as(tenant, "PUT", DEPLOYMENTS "/w", WORKLOAD("'replicas':3,", SMALL), 200);
     settle();
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", UNDO, 403);
-    ck_assert_ptr_nonnull(strstr(response.text, _i == 0 ? "root access" : "exceeded quota"));
+    ck_assert_ptr_nonnull(strstr(response.text, _i == 0 ? "hostPort" : "exceeded quota"));
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':1}}", 200);
-    send_as(_i == 0 ? NULL : tenant, "PATCH", DEPLOYMENTS "/w", UNDO, 200);
+    plant(_i == 0, "PATCH", DEPLOYMENTS "/w", UNDO);
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'spec':{'replicas':3}}", 403);
     send_as(tenant, "PATCH", DEPLOYMENTS "/w", "{'metadata':{'labels':{'x':'y'}}}", 200);
     if (_i == 0)
@@ -478,10 +471,9 @@ START_TEST(only_its_author_changes_the_metadata_that_a_privileged_pod_reads)
         {PODS, "{'metadata':{'name':'p'}," SPEC("'hostPID':true," READS_LABELS, "10m") "}", 403},
         {DEPLOYMENTS, WORKLOAD("", SPEC(READS_LABELS, "10m")), 200},
     };
-    send_as(NULL, "POST", cases[_i].collection, cases[_i].body, 201);
+    plant(_i < 2, "POST", cases[_i].collection, cases[_i].body);
     const struct identity pod = first_of(PODS);
     send_as(tenant, "PATCH", pod.url, "{'metadata':{'labels':{'x':'y'}}}", cases[_i].status);
-    send_as(tenant, "PATCH", pod.url, "{'metadata':{'annotations':{'x':'y'}}}", 200);
     send_as(tenant, "PATCH", pod.url,
             "{'metadata':{'annotations':{'shoal.dev/pre-snapshot-command':'id'}}}",
             cases[_i].status);
@@ -502,17 +494,15 @@ START_TEST(only_its_author_changes_how_a_node_runs_a_privileged_pod)
 {
     char patch[200];
     if (_i % 3 == 0)
-        send_as(NULL, "POST", PODS, "{'metadata':{'name':'p'}," SPEC("'hostPID':true,", "10m") "}",
-                201);
+        plant(true, "POST", PODS, "{'metadata':{'name':'p'}," SPEC("'hostPID':true,", "10m") "}");
     else
-        send_as(NULL, "POST", DEPLOYMENTS,
-                _i % 3 == 1 ? restrictions[0].workload : WORKLOAD("", SMALL), 201);
+        plant(_i % 3 == 1, "POST", DEPLOYMENTS,
+              _i % 3 == 1 ? restrictions[0].workload : WORKLOAD("", SMALL));
     const struct identity pod = first_of(PODS);
     (void)snprintf(patch, sizeof(patch), "{'metadata':{'annotations':{%s}}}",
                    node_annotations[_i / 3]);
     send_as(tenant, "PATCH", pod.url, patch, _i % 3 == 2 ? 200 : 403);
     send_as(NULL, "PATCH", pod.url, patch, 200);
-    send_as(tenant, "PATCH", pod.url, "{'metadata':{'annotations':{'x':'y'}}}", 200);
 }
 END_TEST
 
@@ -559,7 +549,8 @@ START_TEST(a_setting_is_admitted_like_its_equivalent)
     grant_the_disk();
     send_as(tenant, "POST", DEPLOYMENTS "?dryRun=All", settings[_i].workload,
             is_privilege ? 403 : 201);
-    send_as(NULL, "POST", DEPLOYMENTS "?dryRun=All", settings[_i].workload, 201);
+    send_as(NULL, "POST", "/apis/apps/v1/namespaces/kube-system/deployments", settings[_i].workload,
+            201);
     send_as(NULL, "PATCH", "/api/v1/namespaces/default",
             "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':'baseline'}}}", 200);
     send_as(NULL, "POST", DEPLOYMENTS, settings[_i].workload, is_privilege ? 403 : 201);
@@ -578,9 +569,12 @@ START_TEST(the_grant_of_a_host_path_does_not_open_a_pod_with_devices)
 {
     char url[300];
     grant_the_disk();
-    send_as(NULL, "POST", DEPLOYMENTS, ANNOTATED("", DEVICE), 201);
+    plant(true, "POST", DEPLOYMENTS, ANNOTATED("", DEVICE));
     const struct identity pod = first_of(PODS);
     (void)snprintf(url, sizeof(url), "%s/exec?command=sh", pod.url);
+    send_as(tenant, "POST", url, NULL, 403);
+    send_as(NULL, "POST", "/shoal/v1/access", "{'name':'editor','role':'edit'}", 200);
+    (void)snprintf(tenant, sizeof(tenant), "%s", at(&response, "token"));
     send_as(tenant, "POST", url, NULL, 403);
     ck_assert_ptr_nonnull(strstr(response.text, "a host device"));
 }
@@ -591,9 +585,8 @@ END_TEST
 START_TEST(only_a_scheduler_chooses_the_node_of_a_privileged_pod)
 {
     static const char binding[] = "{'target':{'name':'n1'}}";
-    send_as(NULL, "POST", PODS,
-            "{'metadata':{'name':'p'}," SPEC("'hostPID':true,'schedulerName':'s',", "10m") "}",
-            201);
+    plant(true, "POST", PODS,
+          "{'metadata':{'name':'p'}," SPEC("'hostPID':true,'schedulerName':'s',", "10m") "}");
     send_as(tenant, "POST", PODS "/p/binding", binding, 403);
     grant("{'verbs':['create'],'apiGroups':[''],'resources':['pods/binding']}");
     send_as(tenant, "POST", PODS "/p/binding", binding, 201);
@@ -976,10 +969,9 @@ START_TEST(a_token_review_keeps_a_token_confined)
     char token[4096];
     send_as(tenant, "POST", "/api/v1/namespaces/default/serviceaccounts/default/token", "{}", 201);
     (void)snprintf(token, sizeof(token), "%s", at(&response, "status.token"));
-    send_as(NULL, "POST", RBAC "/clusterrolebindings",
-            "{'metadata':{'name':'b'},'roleRef':{'kind':'ClusterRole','name':'view'},"
-            "'subjects':[{'kind':'ServiceAccount','name':'default','namespace':'default'}]}",
-            201);
+    plant(true, "POST", RBAC "/clusterrolebindings",
+          "{'metadata':{'name':'b'},'roleRef':{'kind':'ClusterRole','name':'view'},"
+          "'subjects':[{'kind':'ServiceAccount','name':'default','namespace':'default'}]}");
     ck_assert(reviewed_user_may_list(token, name, "default"));
     ck_assert(!reviewed_user_may_list(token, name, "kube-system"));
 }
@@ -1105,7 +1097,7 @@ int main(void)
     tcase_add_loop_test(tcase, only_its_author_changes_how_a_node_runs_a_privileged_pod, 0,
                         3 * NODE_ANNOTATIONS_COUNT);
     tcase_add_test(tcase, a_restore_does_not_give_an_autoscaler_a_privileged_target);
-    tcase_add_loop_test(tcase, a_tenant_can_only_stop_a_privileged_workload, 0, 2 * TIMINGS_COUNT);
+    tcase_add_loop_test(tcase, a_tenant_cannot_change_a_privileged_workload, 0, 2 * TIMINGS_COUNT);
     tcase_add_test(tcase, a_pipeline_cannot_repeat_a_privileged_job_of_the_same_name);
     tcase_add_test(tcase, a_quota_counts_the_largest_autoscaler_of_a_target);
     tcase_add_test(tcase, a_tenant_cannot_override_the_decision_for_privileged_pods);

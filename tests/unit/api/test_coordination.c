@@ -190,6 +190,40 @@ START_TEST(a_patch_is_applied_again_to_the_newer_version)
 }
 END_TEST
 
+/* The peer has admitted a tenant or a privileged pod, and this node has not heard of it. */
+START_TEST(a_grant_and_a_change_of_trust_do_not_both_succeed)
+{
+    char body[300];
+    struct rig_connection connection;
+    const bool grants = _i % 2 == 0;
+    for (int i = 0; i == 0 || core_coordinator(rig.core, key) != PEER_NODE; i++) {
+        (void)snprintf(name, sizeof(name), "x%d", i);
+        (void)snprintf(key, sizeof(key), "namespaces//%s", name);
+    }
+    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"%s\"}}", name);
+    expect("POST", "/api/v1/namespaces", JSON, body, 201);
+    run(500);
+    (void)snprintf(body, sizeof(body),
+                   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"annotations\":{"
+                   "\"shoal.dev/used-by\":\"%s\"},\"name\":\"%s\"}}",
+                   grants ? "administrators" : "tenants", name);
+    step_peer(&(struct event){.kind = EVENT_REQUEST,
+                              .request = {.id = 1,
+                                          .verb = CORE_APPLY,
+                                          .key = key,
+                                          .body = {(const uint8_t *)body, strlen(body)}}},
+              false);
+    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/pods", name);
+    (void)snprintf(body, sizeof(body), "{\"name\":\"e\",\"role\":\"edit\",\"namespace\":\"%s\"}",
+                   name);
+    begin(&connection, "POST", grants ? "/shoal/v1/access" : url, JSON,
+          grants ? body
+                 : "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"hostPID\":true,\"containers\":[{"
+                   "\"name\":\"c\",\"image\":\"i\"}]}}");
+    finish(&connection, 20, 403);
+}
+END_TEST
+
 START_TEST(an_outdated_resource_version_is_a_conflict)
 {
     static const char *const formats[][3] = {
@@ -650,6 +684,7 @@ int main(void)
     tcase_add_test(tcase, an_object_survives_if_its_node_missed_the_recreation_of_its_definition);
     tcase_add_loop_test(tcase, a_forwarded_write_is_not_reviewed_here, 0, 2);
     tcase_add_test(tcase, a_forwarded_eviction_is_not_reviewed_here);
+    tcase_add_loop_test(tcase, a_grant_and_a_change_of_trust_do_not_both_succeed, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

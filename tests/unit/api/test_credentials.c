@@ -334,7 +334,8 @@ START_TEST(edit_role_cannot_create_privileged_pods)
     give("shop", "admin", "default", shop);
     ck_assert_int_eq(as(edit, "POST", PODS, rooted[_i]), 403);
     ck_assert_int_eq(as(shop, "POST", PODS, rooted[_i]), 403);
-    ck_assert_int_eq(as(admin, "POST", PODS, rooted[_i]), 201);
+    ck_assert_int_eq(as(admin, "POST", PODS, rooted[_i]), 403);
+    ck_assert_int_eq(as(admin, "POST", "/api/v1/namespaces/kube-system/pods", rooted[_i]), 201);
 }
 END_TEST
 
@@ -407,7 +408,11 @@ static const struct {
 
 START_TEST(edit_role_cannot_escalate_indirectly)
 {
-    char edit[65];
+    char edit[65], tenant[65];
+    give("tenant", "edit", "default", tenant);
+    again("PUT", "/api/v1/namespaces/default",
+          "{\"metadata\":{\"labels\":{\"pod-security.kubernetes.io/enforce\":\"privileged\"}}}",
+          200);
     give("edit", "edit", "", edit);
     again("POST", "/api/v1/namespaces/default/serviceaccounts",
           "{\"metadata\":{\"name\":\"boss\"}}", 201);
@@ -423,20 +428,25 @@ START_TEST(edit_role_cannot_escalate_indirectly)
     ck_assert_int_eq(as(edit, "POST", DEPLOYMENTS,
                         "{\"metadata\":{\"name\":\"web\"},\"spec\":" TEMPLATE("") "}"),
                      201);
-    int status = ask_as(&rig, edit, detours[_i].type, detours[_i].method, detours[_i].url,
-                        detours[_i].body, &response);
+    again("PUT", "/api/v1/namespaces/default", "{}", 200);
+    /* An editor of all namespaces is trusted with the privileges that remain, but can add none. */
+    const bool uses_remains =
+        strstr(detours[_i].url, "/root") != NULL || strstr(detours[_i].url, "boss") != NULL ||
+        (detours[_i].body != NULL && strstr(detours[_i].body, "boss") != NULL);
+    int status = ask_as(&rig, uses_remains ? tenant : edit, detours[_i].type, detours[_i].method,
+                        detours[_i].url, detours[_i].body, &response);
     ck_assert_msg(status >= 400 && status < 500, "%s %s: %d\n%s\n%s", detours[_i].method,
                   detours[_i].url, status, detours[_i].body, response.text);
 }
 END_TEST
 
-START_TEST(edit_may_publish_a_port)
+START_TEST(a_host_port_needs_a_grant)
 {
     char edit[65];
     give("edit", "edit", "", edit);
     ck_assert_int_eq(
         as(edit, "POST", PODS, CONTAINER("\"ports\":[{\"containerPort\":80,\"hostPort\":81}]")),
-        201);
+        403);
 }
 END_TEST
 
@@ -784,7 +794,7 @@ int main(void)
                         sizeof(rooted) / sizeof(rooted[0]));
     tcase_add_loop_test(tcase, edit_role_cannot_escalate_indirectly, 0,
                         sizeof(detours) / sizeof(detours[0]));
-    tcase_add_test(tcase, edit_may_publish_a_port);
+    tcase_add_test(tcase, a_host_port_needs_a_grant);
     tcase_add_test(tcase, a_revoked_or_expired_credential_is_rejected_and_its_watches_close);
     tcase_add_test(tcase, a_token_is_returned_once_every_live_node_has_it);
     tcase_add_test(tcase, credentials_are_listed_without_their_secrets);

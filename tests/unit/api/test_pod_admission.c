@@ -288,10 +288,9 @@ static const struct {
     {SIDECAR(PRIVILEGED), "baseline", "violates PodSecurity"},
     {SIDECAR(PRIVILEGED), NULL, "label the namespace"},
     {SIDECAR(PRIVILEGED), "privileged", NULL},
-    {ADD("/spec/serviceAccountName", "'root'") "," ADD("/spec/serviceAccount", "'root'"), NULL,
-     "outside its namespace"},
     {SIDECAR(",'ports':[{'containerPort':1,'hostPort':30000}]"), NULL, "reserved for node ports"},
     {SIDECAR(",'ports':[{'containerPort':1,'hostPort':9000}]"), NULL, NULL},
+    {SIDECAR(",'ports':[{'containerPort':1,'hostPort':9001}]"), NULL, "hostPort; to let"},
     {SIDECAR("") "," SIDECAR(""), NULL, "spec.containers[2].name"},
     {ADD("/metadata/namespace", "'kube-system'"), NULL, "metadata.namespace"},
     {ADD("/metadata/ownerReferences", "[]"), NULL, "metadata.ownerReferences"},
@@ -328,9 +327,12 @@ END_TEST
 
 START_TEST(the_mutated_pod_is_checked)
 {
+    POST("/apis/rbac.authorization.k8s.io/v1/clusterroles",
+         "{metadata: {name: r}, rules: [{apiGroups: [security.shoal.dev], resources: [hostports], "
+         "verbs: [use], resourceNames: ['9000', '30000']}]}");
     POST("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
-         "{metadata: {name: r}, roleRef: {kind: ClusterRole, name: cluster-admin}, subjects: "
-         "[{kind: ServiceAccount, name: root, namespace: default}]}");
+         "{metadata: {name: r}, roleRef: {kind: ClusterRole, name: r}, subjects: "
+         "[{kind: Group, name: 'system:serviceaccounts:default'}]}");
     POST(CORE "/resourcequotas",
          "{metadata: {name: q}, spec: {hard: {requests.example.com/x: 1}}}");
     if (mutations[_i].level != NULL)
@@ -392,7 +394,11 @@ START_TEST(an_editor_cannot_choose_the_image_of_a_privileged_gated_pod)
 {
     POST(DEPLOYMENTS, WORKLOAD(SELECTOR, "'hostPID':true,'schedulingGates':" GATES ","));
     const char *url = first_of(PODS);
+    call("PATCH", CORE, 200,
+         "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':'privileged'}}}");
     become_editor();
+    response_free(&response);
+    EXPECT(&rig, "PUT", CORE, "{}", 200, &response); /* Withdraws the trust. */
     json_t *body = NULL;
     GET(url);
     body = json_deep_copy(response.json);

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/tenants.h"
 #include "auth/rbac.h"
+#include "auth/trust.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 
@@ -108,8 +108,7 @@ static char *observe_bank(void)
             send_with(teller, "", requests[i].method, requests[i].url, requests[i].body);
         ck_assert_msg(status < 300, "%s: %.500s", requests[i].url, response.text);
     }
-    buf_printf(&seen, "protected %d, work %llu, rules %zu",
-               api_protects_account(rig.api, "bank", "default"),
+    buf_printf(&seen, "protected %d, work %llu, rules %zu", trust_excludes_tenants(rig.api, "bank"),
                (unsigned long long)(work() - before),
                json_array_size(field_at(response.json, "status.resourceRules")));
     char *text = strdup(buf_text(&seen));
@@ -216,17 +215,20 @@ END_TEST
 
 START_TEST(a_tenant_does_not_lift_a_protection_with_an_annotation)
 {
+    expect(root, "POST", BINDINGS, GUEST(ACCOUNT), 403);
+    expect(root, "PATCH", BANK, "{'metadata':{'labels':{'" TRUST_LABEL_KEY "':'privileged'}}}",
+           200);
     expect(root, "POST", BINDINGS, GUEST(ACCOUNT), 201);
-    ck_assert(api_protects_account(rig.api, "bank", "default"));
     expect(manager, "PATCH", BINDINGS "/guest",
            "{'metadata':{'annotations':{'shoal.dev/granted-by-tenant':'true'}},"
            "'subjects':[" PROBE "," ACCOUNT "]}",
            200);
     expect(manager, "POST", BINDINGS, "{'metadata':{'name':'a'},'subjects':[" ACCOUNT "]," VIEW "}",
            201);
+    expect(root, "PATCH", BANK, "{'metadata':{'labels':null}}", 200);
     expect(teller, "POST", BANK "/serviceaccounts/default/token", "{}", 403);
     expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
-    ck_assert(!api_protects_account(rig.api, "bank", "default"));
+    ck_assert(!trust_excludes_tenants(rig.api, "bank"));
 }
 END_TEST
 
@@ -376,15 +378,27 @@ START_TEST(objects_beyond_the_limit_have_no_effect)
 }
 END_TEST
 
+START_TEST(the_tenants_of_an_earlier_release_are_recorded)
+{
+    rig_store(&rig, "accesses.shoal.dev//old",
+              quoted("{'namespace':'default','role':'edit','tokens':[]}"));
+    rig.api->trust_survey_boot_ms = 0; /* As after a start. */
+    rig_skip(&rig, 5000);
+    ck_assert_int_eq(trust_of(rig.api, "default").usage, USED_BY_TENANTS);
+    ck_assert(trust_survey_deadline(rig.api) == BOOT_MS_NEVER);
+}
+END_TEST
+
 START_TEST(a_new_index_finds_the_stored_objects)
 {
     expect(manager, "POST", ROLES, role_of("a", 1), 201);
     bind_probe("a", "a");
-    expect(root, "POST", BINDINGS, GUEST(ACCOUNT), 201);
+    expect(root, "POST", BINDINGS,
+           GUEST("{'kind':'User','name':'system:serviceaccount:default:a'}"), 201);
     rbac_index_close(rig.api);
     rbac_index_open(rig.api);
     expect(probe, "GET", SHOP_PODS "/a", NULL, 404);
-    ck_assert(api_protects_account(rig.api, "bank", "default"));
+    ck_assert(rbac_index_find_outside(rig.api, "default") != NULL);
     expect(manager, "DELETE", ROLES "/a", NULL, 200);
     expect(probe, "GET", SHOP_PODS "/a", NULL, 403);
 }
@@ -408,6 +422,7 @@ int main(void)
     tcase_add_test(tcase, the_bytes_of_a_namespace_are_limited);
     tcase_add_test(tcase, objects_beyond_the_limit_have_no_effect);
     tcase_add_test(tcase, a_new_index_finds_the_stored_objects);
+    tcase_add_test(tcase, the_tenants_of_an_earlier_release_are_recorded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,10 +4,8 @@
 
 #include "api/api.h"
 
-/* Returns true if the service account has permissions that its namespace's own users lack. */
-bool api_protects_account(struct api *api, const char *namespace_name, const char *account);
-/* Returns true if a namespace's own users may not create the pods of a canonical object, which run
- * as `account`. */
+/* Returns true if the pods of a canonical object have root access to a node, or if their `account`
+ * has rights outside the namespace. */
 bool api_excludes_tenants(struct api *api, const char *namespace_name, const char *account,
                           struct bytes body);
 

@@ -1,5 +1,6 @@
-/* Host paths and capabilities that RBAC grants one by one (docs/adr/0214). A rule has the verb
- * MODEL_GRANT_VERB, and names them in `resourceNames`. */
+/* What the pods of a confined namespace may do: the baseline level, and what RBAC grants to the
+ * namespace's service accounts (docs/adr/0272). A rule has the verb MODEL_GRANT_VERB, and lists the
+ * values in `resourceNames`. */
 #ifndef SHOAL_MODEL_ADMISSION_GRANTS_H
 #define SHOAL_MODEL_ADMISSION_GRANTS_H
 
@@ -7,19 +8,31 @@
 
 #include "base/buf.h"
 
-#define MODEL_GRANT_GROUP        "security.shoal.dev"
-#define MODEL_GRANT_VERB         "use"
-#define MODEL_GRANT_HOST_PATHS   "hostpaths"
-#define MODEL_GRANT_CAPABILITIES "capabilities"
+#define MODEL_GRANT_GROUP "security.shoal.dev"
+#define MODEL_GRANT_VERB  "use"
+/* On a Namespace: whether privileges or tenants came first. */
+#define MODEL_ANNOTATION_USED_BY "shoal.dev/used-by"
+
+enum { MODEL_GRANT_HOST_PATH, MODEL_GRANT_CAPABILITY, MODEL_GRANT_HOST_PORT, MODEL_GRANTS_COUNT };
+extern const struct model_grantable {
+    const char *resource;
+    const char *option; /* Of `shoal access grant`. */
+} model_grantables[MODEL_GRANTS_COUNT];
 
 struct model_grants {
-    /* `resource` is one of the two above. `name` is exactly as the pod has it. */
-    bool (*allows)(void *context, const char *resource, const char *name);
+    /* `name` is exactly as the pod has it. */
+    bool (*allows)(void *context, const struct model_grantable *kind, const char *name);
     void *context;
 };
 
-/* Like `model_needs_administrator`, but ignores what `grants` allows. `grants` may be NULL. */
-bool model_exceeds_grants(struct bytes canonical, const struct model_grants *grants,
-                          struct buf *reason);
+enum model_excess {
+    MODEL_EXCESS_NONE,
+    MODEL_EXCESS_BASELINE, /* Beyond that level, as a host port is, but without root access. */
+    MODEL_EXCESS_ROOT,     /* See `model_needs_administrator`. */
+};
+
+/* Judges the object's pods, and appends the reason for any excess. `grants` may be NULL. */
+enum model_excess model_excess_of(struct bytes canonical, const struct model_grants *grants,
+                                  struct buf *reason);
 
 #endif

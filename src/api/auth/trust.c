@@ -1,0 +1,302 @@
+#include "trust.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/token.h"
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "kinds/kinds.h"
+#include "lookup/lookup.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/encoding/json_writer.h"
+#include "model/object/backup_entry.h"
+#include "model/pod/identity.h"
+#include "pods/pod_status.h"
+#include "rbac.h"
+#include "shoal/quarantine.h"
+#include "subjects.h"
+
+#define GRANT_OPTIONS_BYTES_MAX 512
+
+const char *const trust_usage_names[] = {"", "tokens", "administrators", "tenants"};
+
+struct trust trust_parse(struct bytes namespace_body)
+{
+    char text[16];
+    const struct bytes labels =
+        slice_member(slice_from_member(namespace_body, "metadata"), "labels");
+    struct trust trust = {
+        bytes_equal_string(slice_member(labels, TRUST_LABEL_KEY), "\"privileged\""),
+        USED_BY_TENANTS};
+    (void)slice_text(slice_annotation(namespace_body, MODEL_ANNOTATION_USED_BY), text,
+                     sizeof(text));
+    while (trust.usage > USED_BY_NOBODY && strcmp(trust_usage_names[trust.usage], text) != 0)
+        trust.usage--;
+    return trust;
+}
+
+/* A quarantine must not make the namespace forget its tenants. */
+struct trust trust_of(struct api *api, const char *namespace_name)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    (void)snprintf(key, sizeof(key), "namespaces//%s", namespace_name);
+    return core_raw_object(api->host.core, key, &object) ? trust_parse(object.body)
+                                                         : (struct trust){.usage = USED_BY_NOBODY};
+}
+
+struct trust_search {
+    struct api *api;
+    const char *namespace_name;
+    struct buf *found;
+    uint64_t began_work_count;
+};
+
+/* ---- Grants */
+
+/* The resource has no namespace, so only a ClusterRoleBinding can grant it. An administrator pastes
+ * the options, so a name that a shell would interpret is left out. */
+static bool namespace_has_grant(void *context, const struct model_grantable *kind, const char *name)
+{
+    static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
+    const struct trust_search *search = context;
+    struct access_user any_account = {.role = ACCESS_NONE};
+    const struct access_attrs attrs = {.verb = MODEL_GRANT_VERB,
+                                       .group = MODEL_GRANT_GROUP,
+                                       .resource = kind->resource,
+                                       .subresource = "",
+                                       .namespace_name = "",
+                                       .name = name};
+    (void)snprintf(any_account.name, sizeof(any_account.name),
+                   TOKEN_ACCOUNT "%s:", search->namespace_name);
+    const bool has =
+        rbac_index_charge(search->api, 0) - search->began_work_count <= RBAC_WORK_MAX &&
+        rbac_permits(search->api, &any_account, &attrs);
+    if (!has && search->found != NULL &&
+        search->found->size_bytes + strlen(name) <= GRANT_OPTIONS_BYTES_MAX)
+        buf_printf(search->found, " --%s %s", kind->option,
+                   name[strspn(name, safe)] == '\0' ? name : "VALUE");
+    return has;
+}
+
+enum model_excess trust_excess(struct api *api, const char *namespace_name, struct bytes body,
+                               struct buf *reason, struct buf *options)
+{
+    rbac_index_refresh(api);
+    struct trust_search search = {api, namespace_name, options, rbac_index_charge(api, 0)};
+    return model_excess_of(body, &(struct model_grants){namespace_has_grant, &search}, reason);
+}
+
+/* ---- Privileges */
+
+static bool json_has_root(struct api *api, const char *namespace_name, const json_t *object,
+                          struct buf *reason)
+{
+    buf_auto_t text = BUF_INIT;
+    model_json_write_sorted(object, &text);
+    if (trust_excess(api, namespace_name, bytes_of_buf(&text), reason, NULL) == MODEL_EXCESS_ROOT)
+        return true;
+    buf_clear(reason);
+    return false;
+}
+
+bool trust_pod_has_root(struct api *api, const char *namespace_name,
+                        const struct wire_assignment *assignment, struct buf *reason)
+{
+    json_auto_t *stored = pods_spec(api, assignment);
+    if (stored == NULL) {
+        buf_append_text(reason, "its spec is not available on this node");
+        return false;
+    }
+    json_auto_t *pod = json_pack("{s:s, s:s, s:o}", "apiVersion", "v1", "kind", "Pod", "spec",
+                                 json_deep_copy(stored));
+    ephemeral_show(assignment, json_object_get(pod, "spec"));
+    return json_has_root(api, namespace_name, pod, reason);
+}
+
+static bool find_root_pod(void *context, const struct wire_assignment *assignment)
+{
+    const struct trust_search *search = context;
+    buf_auto_t reason = BUF_INIT;
+    struct model_key key;
+    if (model_workload_key(assignment->workload_key, &key) &&
+        strcmp(key.namespace_name, search->namespace_name) == 0 &&
+        trust_pod_has_root(search->api, search->namespace_name, assignment, &reason))
+        buf_append_bytes(search->found, assignment->workload_key);
+    return search->found->size_bytes == 0;
+}
+
+static bool find_root_workload(void *context, const struct core_object *object)
+{
+    const struct trust_search *search = context;
+    const struct model_kind_info *kind = model_key_kind(object->key);
+    buf_auto_t reason = BUF_INIT;
+    json_auto_t *json = kind->jobs != NULL ? model_body_parse(object->body) : NULL;
+    json_auto_t *jobs = json != NULL ? kind->jobs(json) : NULL;
+    bool has_root = trust_excess(search->api, search->namespace_name, object->body, &reason,
+                                 NULL) == MODEL_EXCESS_ROOT;
+    JSON_ARRAY_FOREACH (job, jobs)
+        has_root = has_root || json_has_root(search->api, search->namespace_name, job, &reason);
+    if (has_root && search->found->size_bytes == 0)
+        buf_append_text(search->found, object->key);
+    return search->found->size_bytes == 0;
+}
+
+void trust_each_workload(struct api *api, const char *namespace_name, core_object_visit visit,
+                         void *context)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        if (kind->pod_keys != NULL || kind->jobs != NULL)
+            core_each_object(api->host.core, model_key_prefix(kind, namespace_name, prefix), visit,
+                             context);
+    }
+}
+
+const char *trust_find_privilege(struct api *api, const char *namespace_name)
+{
+    const char *key = rbac_index_find_outside(api, namespace_name);
+    if (key != NULL || !namespace_exists(api, namespace_name))
+        return key;
+    if (json_object_get(api->root_workloads, namespace_name) == NULL) {
+        buf_auto_t found = BUF_INIT;
+        struct trust_search search = {api, namespace_name, &found, 0};
+        trust_each_workload(api, namespace_name, find_root_workload, &search);
+        if (found.size_bytes == 0)
+            core_each_assignment(api->host.core, find_root_pod, &search);
+        (void)json_object_set_new(api->root_workloads, namespace_name,
+                                  json_string(buf_text(&found)));
+    }
+    key = json_text(json_object_get(api->root_workloads, namespace_name));
+    return key[0] != '\0' ? key : NULL;
+}
+
+/* A tenant's write must not cause a search of its whole namespace. */
+void trust_on_change(struct api *api, struct bytes key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parsed;
+    struct core_object object;
+    buf_auto_t found = BUF_INIT;
+    if (bytes_have_prefix(key, "clusterrole")) /* It may be a grant. */
+        (void)json_object_clear(api->root_workloads);
+    if (json_object_size(api->root_workloads) == 0 || !model_workload_key(key, &parsed))
+        return;
+    const struct model_kind_info *kind = model_kind_info(parsed.kind);
+    const json_t *known = json_object_get(api->root_workloads, parsed.namespace_name);
+    if (kind->defines_namespace)
+        (void)json_object_del(api->root_workloads, parsed.name);
+    else if (known != NULL && (kind->pod_keys != NULL || kind->jobs != NULL) &&
+             (json_string_length(known) > 0 ||
+              (core_object(api->host.core, model_key_format(&parsed, text), &object) &&
+               !find_root_workload(&(struct trust_search){api, parsed.namespace_name, &found, 0},
+                                   &object))))
+        (void)json_object_del(api->root_workloads, parsed.namespace_name);
+}
+
+bool trust_excludes_tenants(struct api *api, const char *namespace_name)
+{
+    const struct trust trust = trust_of(api, namespace_name);
+    return !trust.has_label && (trust.usage == USED_BY_ADMINISTRATORS ||
+                                trust_find_privilege(api, namespace_name) != NULL);
+}
+
+/* ---- Tenants */
+
+/* Charts bind roles to the components of Kubernetes, whose names no user of Shoal can have. */
+bool trust_is_tenant_subject(struct api *api, const char *namespace_name,
+                             struct rbac_subject subject)
+{
+    char home[SUBJECT_HOME_BYTES];
+    if (subject_home(subject, home))
+        return strcmp(home, namespace_name) != 0 && rbac_index_find_outside(api, home) == NULL;
+    return !string_has_prefix(subject.name, "system:") ||
+           strcmp(subject.name, SUBJECT_EVERYONE) == 0 ||
+           strcmp(subject.name, SUBJECT_ACCOUNTS) == 0;
+}
+
+static void find_bound_tenant(void *context, struct rbac_subject subject, const char *binding)
+{
+    const struct trust_search *search = context;
+    if (search->found->size_bytes == 0 &&
+        trust_is_tenant_subject(search->api, search->namespace_name, subject))
+        buf_printf(search->found, "%.200s, through %s", subject.name, binding);
+}
+
+static bool find_tenant_credential(void *context, const struct core_object *object)
+{
+    const struct trust_search *search = context;
+    char scope[MODEL_NAMESPACE_CHARS_MAX + 1], role[8];
+    if (slice_text(slice_member(object->body, "namespace"), scope, sizeof(scope)) &&
+        strcmp(scope, search->namespace_name) == 0 &&
+        slice_text(slice_member(object->body, "role"), role, sizeof(role)) &&
+        (strcmp(role, "edit") == 0 || strcmp(role, "admin") == 0))
+        buf_printf(search->found, "the credential %s", object->key + strlen(ACCESS_PREFIX));
+    return search->found->size_bytes == 0;
+}
+
+bool trust_find_tenant(struct api *api, const char *namespace_name, struct buf *who)
+{
+    struct trust_search search = {api, namespace_name, who, 0};
+    buf_clear(who);
+    if (trust_of(api, namespace_name).usage == USED_BY_TENANTS) {
+        buf_append_text(who, "now or in the past");
+        return true;
+    }
+    core_each_object(api->host.core, ACCESS_PREFIX, find_tenant_credential, &search);
+    rbac_index_each_writer(api, namespace_name, find_bound_tenant, &search);
+    return who->size_bytes > 0;
+}
+
+bool trust_is_granted(struct api *api, const char *namespace_name)
+{
+    const struct trust trust = trust_of(api, namespace_name);
+    buf_auto_t who = BUF_INIT;
+    return trust.has_label || trust.usage == USED_BY_ADMINISTRATORS ||
+           (rbac_index_find_outside(api, namespace_name) != NULL &&
+            !trust_find_tenant(api, namespace_name, &who));
+}
+
+/* Reading a Secret is more than that, because it can hold the token of a powerful account. */
+static bool is_viewing(const struct access_attrs *attrs)
+{
+    static const struct access_user viewer = {.role = ACCESS_VIEW};
+    return attrs->path != NULL || attrs->namespace_name[0] == '\0' ||
+           (access_verb_reads(attrs->verb) &&
+            (model_group_is_custom(attrs->group) || access_permits(&viewer, attrs)));
+}
+
+bool trust_is_local_write(struct api *api, const struct access_user *user,
+                          const struct access_attrs *attrs)
+{
+    struct access_attrs everywhere = *attrs;
+    everywhere.namespace_name = "*"; /* No namespace has this name, so no RoleBinding applies. */
+    return !is_viewing(attrs) && !access_permits(user, &everywhere) &&
+           !rbac_permits(api, user, &everywhere);
+}
+
+/* Returns true for a service account that no tenant can act as. In a namespace that has tenants
+ * despite its privileges, an operator keeps working, but the accounts of the tenants do not. */
+static bool is_trusted_account(struct api *api, const struct access_user *user,
+                               const char *namespace_name)
+{
+    char home[SUBJECT_HOME_BYTES];
+    buf_auto_t who = BUF_INIT;
+    return subject_home((struct rbac_subject){RBAC_USER, user->name}, home) &&
+           ((user->namespace_name[0] == '\0' && rbac_index_find_outside(api, user->name) != NULL) ||
+            trust_is_granted(api, home) ||
+            (strcmp(home, namespace_name) == 0 && !trust_find_tenant(api, home, &who)));
+}
+
+bool trust_forbids(struct api *api, const struct access_user *user,
+                   const struct access_attrs *attrs)
+{
+    return trust_is_local_write(api, user, attrs) &&
+           trust_excludes_tenants(api, attrs->namespace_name) &&
+           !is_trusted_account(api, user, attrs->namespace_name);
+}

@@ -1,0 +1,87 @@
+/* A namespace is either confined or trusted with the nodes (docs/adr/0272).
+ *
+ * Invariant: no tenant can write in a namespace that has privileges, unless it has TRUST_LABEL.
+ * trust.c enforces that on each request, whatever has led to the state. trust_changes.c rejects the
+ * writes that would mix the two, and orders them through MODEL_ANNOTATION_USED_BY. */
+#ifndef SHOAL_API_AUTH_TRUST_H
+#define SHOAL_API_AUTH_TRUST_H
+
+#include "model/admission/grants.h"
+#include "model/admission/pod_security.h"
+#include "rbac_index.h"
+
+#define TRUST_LABEL_KEY MODEL_POD_SECURITY_PREFIX "enforce"
+#define TRUST_LABEL     TRUST_LABEL_KEY "=privileged"
+#define HELM_RELEASE    "meta.helm.sh/release-name"
+/* A format that takes the namespace. */
+#define TRUST_REMEDY                                                                               \
+    "use another namespace, or trust everyone who can write in this one with root access to the "  \
+    "nodes: `shoal label namespace %s " TRUST_LABEL " --overwrite`"
+
+/* The values of MODEL_ANNOTATION_USED_BY. Shoal replaces one only with a later one. */
+enum trust_usage { USED_BY_NOBODY, USED_BY_TOKENS, USED_BY_ADMINISTRATORS, USED_BY_TENANTS };
+extern const char *const trust_usage_names[];
+
+/* What a Namespace object says. */
+struct trust {
+    bool has_label; /* TRUST_LABEL. */
+    enum trust_usage usage;
+};
+
+/* ---- trust.c */
+struct trust trust_parse(struct bytes namespace_body);
+struct trust trust_of(struct api *api, const char *namespace_name);
+/* Returns true if whoever can write in the namespace may exceed the baseline level. */
+bool trust_is_granted(struct api *api, const char *namespace_name);
+/* Returns true if the namespace has or had a tenant, and replaces `who` with the evidence.
+ * O(credentials + its bindings) unless the Namespace records it. */
+bool trust_find_tenant(struct api *api, const char *namespace_name, struct buf *who);
+/* Returns the key of an object that gives the namespace privileges, or NULL. It is valid until an
+ * object changes. */
+const char *trust_find_privilege(struct api *api, const char *namespace_name);
+/* Returns true if tenants must not write in the namespace. */
+bool trust_excludes_tenants(struct api *api, const char *namespace_name);
+/* Returns true if a RoleBinding of the namespace would make the subject a tenant. */
+bool trust_is_tenant_subject(struct api *api, const char *namespace_name,
+                             struct rbac_subject subject);
+/* Returns true if the action is more than viewing, and the user may not take it everywhere. */
+bool trust_is_local_write(struct api *api, const struct access_user *user,
+                          const struct access_attrs *attrs);
+/* Returns true if the invariant forbids an action that the user's roles permit. */
+bool trust_forbids(struct api *api, const struct access_user *user,
+                   const struct access_attrs *attrs);
+/* Compares the pods of a canonical object with the baseline level and the namespace's grants.
+ * Appends the grants that are missing to `options`, which may be NULL. */
+enum model_excess trust_excess(struct api *api, const char *namespace_name, struct bytes body,
+                               struct buf *reason, struct buf *options);
+/* Returns true, and appends why, if a running pod has root access beyond the namespace's grants. If
+ * its spec is no longer stored, it returns false and also appends that. */
+bool trust_pod_has_root(struct api *api, const char *namespace_name,
+                        const struct wire_assignment *assignment, struct buf *reason);
+/* Visits the objects of the namespace that have a pod template. */
+void trust_each_workload(struct api *api, const char *namespace_name, core_object_visit visit,
+                         void *context);
+void trust_on_change(struct api *api, struct bytes key);
+
+/* ---- trust_changes.c. A failed check sends the error response. One that succeeds may leave a
+ * usage in the request, which `trust_store` must record before the request has any effect. */
+bool trust_allows_pods(struct api_request *request, const struct model_object *object);
+/* Checks that `object` may make the namespace trusted, for the given reason. */
+bool trust_allows_privilege(struct api_request *request, const char *namespace_name,
+                            const struct model_object *object, const char *reason);
+/* Checks that `who` may get write access to the namespace, or to all if that is "". */
+bool trust_allows_writer(struct api_request *request, const char *namespace_name, const char *who);
+/* Returns true if a ClusterRoleBinding names the subject, and gives it write access. */
+bool trust_writes_everywhere(struct api *api, struct rbac_subject subject);
+void trust_note_usage(struct api_request *request, const char *namespace_name,
+                      enum trust_usage usage);
+/* Returns true if the request has a usage to record. Otherwise warns of what it has recorded. */
+bool trust_is_pending(struct api_request *request);
+/* Records the usage through the Namespace's coordinator, and then restarts the request. */
+void trust_store(struct api_request *request);
+/* After a start, records the tenants that an earlier release has admitted. One of them could
+ * otherwise leave a pod behind, and make the namespace trusted by giving up their credential. */
+void trust_survey_tick(struct api *api);
+boot_ms_t trust_survey_deadline(const struct api *api);
+
+#endif

@@ -1,0 +1,456 @@
+/* A namespace is either confined or trusted with the nodes (docs/adr/0272). */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/memory_auto.h"
+#include "client.h"
+#include "model/encoding/json_field.h"
+
+#define COUNT(array)          ((int)(sizeof(array) / sizeof((array)[0])))
+#define RBAC                  "/apis/rbac.authorization.k8s.io/v1"
+#define APPS                  "/apis/apps/v1/namespaces/default"
+#define WEB                   DEPLOYMENTS "/web"
+#define ACCOUNTS              "/api/v1/namespaces/default/serviceaccounts"
+#define MERGE                 "Content-Type: application/merge-patch+json\r\n"
+#define STRATEGIC             "Content-Type: application/strategic-merge-patch+json\r\n"
+#define APPLY                 "Content-Type: application/apply-patch+yaml\r\n"
+#define CONTAINER(name, more) "'containers':[{" more "'name':'" name "','image':'i'}]"
+#define TEMPLATE(spec)        "'template':{'metadata':{'labels':{'a':'b'}},'spec':{" spec "}}"
+#define WORKLOAD(kind, spec)                                                                       \
+    "{'apiVersion':'apps/v1','kind':'" kind "','metadata':{'name':'web'},'spec':{"                 \
+    "'selector':{'matchLabels':{'a':'b'}}," TEMPLATE(spec) "}}"
+#define PATCH(spec)     "{'spec':{" TEMPLATE(spec) "}}"
+#define HOST_PATH(path) "'volumes':[{'name':'v','hostPath':{'path':'" path "'}}]"
+#define ADDS(names)     "'securityContext':{'capabilities':{'add':[" names "]}},"
+#define BINDING(role, subject)                                                                     \
+    "{'metadata':{'name':'" role "'},'roleRef':{'kind':'ClusterRole','name':'" role "'},"          \
+    "'subjects':[" subject "]}"
+#define ROBOT "{'kind':'ServiceAccount','name':'robot','namespace':'default'}"
+
+static struct rig rig;
+static struct response response;
+/* A cluster administrator, an editor of all namespaces, an administrator of one, and an operator.
+ */
+static char owner[2048], editor[2048], tenant[2048], robot[2048];
+
+/* The body has ' for ". */
+static void call(const char *token, const char *headers, const char *method, const char *url,
+                 const char *body, int status)
+{
+    MEM_AUTO char *text = strdup(body);
+    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    response_free(&response);
+    if (token == NULL)
+        ask(&rig, method, url, NULL, text, &response);
+    else
+        ask_as(&rig, token, headers, method, url, text, &response);
+    ck_assert_msg(response.status == status, "%s %s: %s", method, url, response.text);
+}
+
+static void obtain(const char *token, const char *url, const char *body,
+                   char ret_token[static 2048])
+{
+    call(token, "", "POST", url, body, strstr(url, "/shoal/") != NULL ? 200 : 201);
+    (void)snprintf(ret_token, 2048, "%s%s", at(&response, "token"), at(&response, "status.token"));
+}
+
+static const char *authors(void)
+{
+    return json_text(
+        json_object_get(field_at(response.json, "metadata.annotations"), "shoal.dev/written-by"));
+}
+
+static void setup(void)
+{
+    rig_init(&rig);
+    obtain(NULL, "/shoal/v1/access", "{'name':'owner','role':'admin'}", owner);
+    call(NULL, "", "POST", ACCOUNTS, "{'metadata':{'name':'robot'}}", 201);
+}
+
+static void teardown(void)
+{
+    response_free(&response);
+    rig_fini(&rig);
+}
+
+#define ACCESS          "/shoal/v1/access"
+#define NAMESPACES      "/api/v1/namespaces"
+#define DEFAULT         NAMESPACES "/default"
+#define MAPS            DEFAULT "/configmaps"
+#define BINDINGS        RBAC "/namespaces/default/rolebindings"
+#define EVERYWHERE      RBAC "/clusterrolebindings"
+#define TENANT          "{'name':'tenant','role':'admin','namespace':'default'}"
+#define USER            "{'kind':'User','name':'tenant'}"
+#define GROUP           "{'kind':'Group','name':'system:serviceaccounts:default'}"
+#define ANY             "{'metadata':{'generateName':'x'}}"
+#define POD(spec)       "{'metadata':{'generateName':'p'},'spec':{" spec CONTAINER("main", "") "}}"
+#define ROOT            POD("'hostPID':true,")
+#define LEVEL(value)    "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':" value "}}}"
+#define USED_BY(value)  "{'metadata':{'annotations':{'shoal.dev/used-by':" value "}}}"
+#define HOST_PORT(port) "'ports':[{'containerPort':80,'hostPort':" #port "}],"
+
+static void post(const char *token, const char *url, const char *body, int status)
+{
+    call(token, "", "POST", url, body, status);
+}
+
+static void patch(const char *token, const char *url, const char *body, int status)
+{
+    call(token, MERGE, "PATCH", url, body, status);
+}
+
+#define SAYS(part)  ck_assert_msg(strstr(response.text, part) != NULL, "%s", response.text)
+#define WARNS(part) ck_assert_msg(strstr(response.head, part) != NULL, "%s", response.head)
+
+#define CRONJOB(spec) "'jobTemplate':{'spec':{" TEMPLATE("'restartPolicy':'Never'," spec) "}}"
+#define STEPS(spec)   "'spec':{'steps':[{'name':'a'," TEMPLATE("'restartPolicy':'Never'," spec) "}]}"
+
+/* ---- Privileges and tenants, in either order */
+
+static const struct {
+    const char *url, *body;
+} privileges[] = {
+    {PODS, ROOT},
+    {DEPLOYMENTS, WORKLOAD("Deployment", HOST_PATH("/") "," CONTAINER("main", ""))},
+    {"/apis/shoal.dev/v1/namespaces/default/pipelines",
+     "{'metadata':{'name':'web'}," STEPS("'hostPID':true," CONTAINER("main", "")) "}"},
+    {EVERYWHERE, BINDING("view", ROBOT)},
+    {EVERYWHERE, BINDING("view", GROUP)},
+    {RBAC "/namespaces/kube-system/rolebindings", BINDING("later", ROBOT)},
+    {DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("main", HOST_PORT(22)))}, /* No root access. */
+};
+
+START_TEST(privileges_keep_tenants_out)
+{
+    post(owner, privileges[_i].url, privileges[_i].body, 201);
+    WARNS("namespace default is now trusted");
+    call(owner, "", "PUT", DEFAULT, "{}", 200);
+    post(owner, ACCESS, TENANT, 403);
+    SAYS("enforce=privileged");
+    post(owner, BINDINGS, BINDING("edit", USER), 403);
+    post(owner, BINDINGS,
+         BINDING("edit", "{'kind':'User','name':'system:serviceaccount:kube-public:ci'}"), 403);
+    patch(owner, DEFAULT, USED_BY("'tenants'"), 403); /* As a restore would. */
+    post(owner, BINDINGS, BINDING("view", USER), 201);
+    post(owner, BINDINGS, BINDING("admin", ROBOT), 201);
+    patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    obtain(owner, ACCESS, TENANT, tenant);
+    WARNS("tenant can get root access");
+    post(tenant, PODS, ROOT, 201);
+    call(owner, "", "GET", ACCESS, "", 200);
+    ck_assert_ptr_nonnull(field_find(field_at(response.json, "trusted"), "name", "tenant"));
+    SAYS("system:serviceaccount:default:robot");
+}
+END_TEST
+
+START_TEST(tenants_keep_privileges_out_after_they_have_left)
+{
+    if (_i % 2 == 0)
+        obtain(owner, ACCESS "?dryRun=All", TENANT, tenant);
+    else
+        post(owner, BINDINGS, BINDING("edit", USER), 201);
+    call(owner, "", "DELETE", _i % 2 == 0 ? ACCESS "/tenant" : BINDINGS "/edit", "", 200);
+    patch(owner, DEFAULT, USED_BY("null"), 200);
+    patch(owner, DEFAULT, USED_BY("'administrators'"), 200);
+    post(owner, privileges[_i / 2].url, privileges[_i / 2].body, 403);
+    SAYS("use another namespace");
+    patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    WARNS("its tenants");
+    post(owner, privileges[_i / 2].url, privileges[_i / 2].body, 201);
+}
+END_TEST
+
+/* An upgrade can lead to the same state. */
+START_TEST(a_tenant_can_only_view_while_privileges_remain)
+{
+    char url[300], borrowed[2048];
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, ACCOUNTS, "{'metadata':{'name':'own'}}", 201);
+    post(tenant, BINDINGS, BINDING("edit", "{'kind':'ServiceAccount','name':'own'}"), 201);
+    obtain(NULL, ACCOUNTS "/own/token", "{}", borrowed); /* Like that of a pod. */
+    patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    post(owner, privileges[_i].url, privileges[_i].body, 201);
+    (void)snprintf(url, sizeof(url), "%s/%s", privileges[_i].url, at(&response, "metadata.name"));
+    patch(owner, DEFAULT, LEVEL("null"), 200);
+    WARNS("tenants cannot write");
+    post(tenant, MAPS, ANY, 403);
+    SAYS("it has privileges");
+    post(borrowed, MAPS, ANY, 403);
+    post(tenant, ACCOUNTS "/robot/token", "{}", 403);
+    call(tenant, "", "GET", DEFAULT "/secrets", "", 403);
+    call(tenant, "", "GET", PODS, "", 200);
+    call(owner, "", "DELETE", url, "", 200);
+    rig_skip(&rig, 10000);
+    post(tenant, MAPS, ANY, 201);
+    post(tenant, PODS, ROOT, 403);
+}
+END_TEST
+
+START_TEST(a_workload_from_an_older_agent_suspends_tenants)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, MAPS, ANY, 201);
+    rig_store(&rig, "pods/default/old",
+              "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"old\","
+              "\"namespace\":\"default\"},"
+              "\"spec\":{\"containers\":[{\"image\":\"i\",\"name\":\"c\"}],\"hostPID\":true}}");
+    post(tenant, MAPS, ANY, 403);
+}
+END_TEST
+
+START_TEST(an_old_pod_counts_after_its_template_has_changed)
+{
+    post(owner, APPS "/daemonsets", WORKLOAD("DaemonSet", "'hostPID':true," CONTAINER("main", "")),
+         201);
+    rig_skip(&rig, 5000);
+    patch(owner, APPS "/daemonsets/web",
+          "{'spec':{'updateStrategy':{'type':'OnDelete','rollingUpdate':null}," TEMPLATE(
+              "'hostPID':null") "}}",
+          200);
+    patch(owner, DEFAULT, LEVEL("'baseline'"), 200);
+    post(owner, ACCESS, TENANT, 403);
+    call(owner, "", "DELETE", PODS, "", 200);
+    rig_skip(&rig, 5000);
+    post(owner, ACCESS, TENANT, 200);
+}
+END_TEST
+
+START_TEST(a_role_that_is_written_later_does_not_mix_them)
+{
+    obtain(owner, ACCESS, "{'name':'tenant','role':'none'}", tenant);
+    post(owner, BINDINGS, BINDING("later", USER), 201);
+    if (_i == 0)
+        post(owner, PODS, ROOT, 201);
+    post(owner, RBAC "/clusterroles",
+         "{'metadata':{'name':'later'},'rules':[{'apiGroups':[''],'resources':['configmaps'],'"
+         "verbs':['create']}]}",
+         201);
+    post(tenant, MAPS, ANY, _i == 0 ? 403 : 201);
+    call(owner, "", "DELETE", BINDINGS "/later", "", 200);
+    post(owner, PODS, ROOT, _i == 0 ? 201 : 403);
+}
+END_TEST
+
+START_TEST(a_new_namespace_has_no_past_except_for_what_still_names_it)
+{
+#define SHOP  NAMESPACES "/shop"
+#define CLERK "{'name':'clerk','role':'edit','namespace':'shop'}"
+    post(owner, ACCESS, CLERK, 200);
+    for (int round = 0; round < 3; round++) {
+        post(owner, NAMESPACES, "{'metadata':{'name':'shop'}}", 201);
+        if (round < 2)
+            post(owner, EVERYWHERE,
+                 BINDING("view", "{'kind':'User','name':'system:serviceaccount:shop:a'}"),
+                 round == 0 ? 403 : 201);
+        else
+            post(owner, ACCESS, CLERK, 403);
+        call(owner, "", "DELETE", SHOP, "", 200);
+        rig_skip(&rig, 20000);
+    }
+}
+END_TEST
+
+/* ---- Service accounts, and users of all namespaces */
+
+START_TEST(an_earlier_account_gains_nothing)
+{
+    if (_i == 1)
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    post(owner, BINDINGS, BINDING("edit", ROBOT), 201);
+    if (_i == 2)
+        post(owner, PODS, POD("'serviceAccountName':'robot',"), 201);
+    if (_i == 3)
+        rig_skip(&rig, 601000);
+    post(owner, PODS, ROOT, _i == 0 ? 201 : 403);
+}
+END_TEST
+
+START_TEST(the_accounts_of_a_chart_are_trusted_with_it)
+{
+#define OF_CHART "{'metadata':{'name':'edit','annotations':{'meta.helm.sh/release-name':'a'}}"
+    post(owner, BINDINGS, BINDING("edit", ROBOT), 201);
+    patch(owner, BINDINGS "/edit", OF_CHART "}", 200);
+    post(owner, PODS, POD("'serviceAccountName':'robot',"), 201);
+    post(owner, PODS, OF_CHART ",'spec':{'hostPID':true," CONTAINER("main", "") "}}", 201);
+    obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    WARNS("trusted with the nodes");
+    post(robot, PODS, ROOT, 201);
+}
+END_TEST
+
+START_TEST(only_an_administrator_changes_trust)
+{
+    obtain(owner, ACCESS, "{'name':'tenant','role':'edit'}", editor);
+    WARNS("cluster-wide write access");
+    post(owner, RBAC "/clusterroles",
+         "{'metadata':{'name':'n'},'rules':[{'apiGroups':['*'],'resources':['namespaces','"
+         "clusterrolebindings'],'verbs':['*']}]}",
+         201);
+    post(owner, EVERYWHERE, BINDING("n", USER), 201);
+    WARNS("cluster-wide write access");
+    post(owner, PODS "?dryRun=All", ROOT, 201);
+    post(editor, PODS, ROOT, 403);
+    post(editor, EVERYWHERE, BINDING("view", ROBOT), 403);
+    patch(editor, DEFAULT, LEVEL("'privileged'"), 403);
+    patch(editor, DEFAULT, USED_BY("'administrators'"), 403);
+    post(owner, PODS, ROOT, 201);
+    post(editor, PODS, ROOT, 201);
+}
+END_TEST
+
+/* ---- What others have written */
+
+static const struct {
+    const char *collection, *object, *writer, *headers, *patch;
+} loans[] = {
+    {DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("extra", "")), owner, STRATEGIC,
+     PATCH(CONTAINER("main", "'securityContext':{'privileged':true},"))},
+    {APPS "/statefulsets", WORKLOAD("StatefulSet", CONTAINER("extra", "")), owner, MERGE,
+     PATCH(HOST_PATH("/"))},
+    {APPS "/daemonsets", WORKLOAD("DaemonSet", CONTAINER("extra", "")), owner, APPLY,
+     WORKLOAD("DaemonSet", "'hostPID':true")},
+    {"/apis/batch/v1/namespaces/default/cronjobs",
+     "{'metadata':{'name':'web'},'spec':{'schedule':'0 0 1 1 *'," CRONJOB(
+         CONTAINER("extra", "")) "}}",
+     owner, MERGE, "{'spec':{" CRONJOB("'hostNetwork':true") "}}"},
+    {"/apis/shoal.dev/v1/namespaces/default/pipelines",
+     "{'metadata':{'name':'web'}," STEPS(CONTAINER("extra", "")) "}", owner,
+     "Content-Type: application/json-patch+json\r\n",
+     "[{'op':'add','path':'/spec/steps/0/template/spec/hostPID','value':true}]"},
+};
+
+START_TEST(a_patch_does_not_lend_privileges)
+{
+    char url[200];
+    const int i = _i / 2;
+    (void)snprintf(url, sizeof(url), "%s/web?fieldManager=m", loans[i].collection);
+    obtain(owner, ACCESS, _i % 2 == 0 ? TENANT : "{'name':'tenant','role':'edit'}", tenant);
+    post(tenant, loans[i].collection, loans[i].object, 201);
+    patch(tenant, url, "{'metadata':{'annotations':null}}", 200);
+    ck_assert_str_eq(authors(), "tenant");
+    call(loans[i].writer, loans[i].headers, "PATCH", url, loans[i].patch, 403);
+    SAYS("other writers");
+}
+END_TEST
+
+START_TEST(only_those_who_shape_the_pods_are_authors)
+{
+    char borrowed[2048];
+    obtain(owner, ACCESS, TENANT, tenant);
+    obtain(owner, ACCESS, "{'name':'editor','role':'edit'}", editor);
+    patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    post(owner, EVERYWHERE, BINDING("edit", ROBOT), 201);
+    obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    call(robot, "", "POST", DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("main", "")), 201);
+    call(tenant, MERGE, "PATCH", WEB, "{'spec':{'replicas':0}}", 200);
+    ck_assert_str_eq(authors(), "");
+    call(editor, MERGE, "PATCH", WEB, PATCH("'hostname':'a'"), 200);
+    call(owner, MERGE, "PATCH", WEB, PATCH("'hostname':'b'"), 200);
+    call(NULL, "", "POST", RBAC "/namespaces/default/rolebindings",
+         BINDING("edit", "{'kind':'ServiceAccount','name':'default'}"), 201);
+    obtain(tenant, ACCOUNTS "/default/token", "{}", borrowed);
+    call(borrowed, MERGE, "PATCH", WEB, PATCH("'hostname':'c'"), 200);
+    ck_assert_str_eq(authors(), "editor,tenant");
+    call(tenant, "", "POST", PODS, "{'metadata':{'name':'p'},'spec':{" CONTAINER("main", "") "}}",
+         201);
+    ck_assert_str_eq(authors(), "tenant");
+    call(tenant, "", "POST", RBAC "/namespaces/default/rolebindings",
+         BINDING("view", "{'kind':'User','name':'friend'}"), 201);
+    ck_assert_str_eq(authors(), "tenant");
+}
+END_TEST
+
+/* ---- Grants */
+
+static void grant(const char *bindings, const char *subject)
+{
+    buf_auto_t binding = BUF_INIT;
+    call(NULL, "", "POST", RBAC "/clusterroles",
+         "{'metadata':{'name':'g'},'rules':["
+         "{'apiGroups':['security.shoal.dev'],'resources':['hostpaths'],'verbs':['use'],"
+         "'resourceNames':['/var/log']},"
+         "{'apiGroups':['security.shoal.dev'],'resources':['hostports'],'verbs':['use'],'"
+         "resourceNames':['81']},"
+         "{'apiGroups':['security.shoal.dev'],'resources':['capabilities'],'verbs':['use'],"
+         "'resourceNames':['NET_ADMIN']}]}",
+         201);
+    buf_printf(&binding, BINDING("g", "%s"), subject);
+    call(NULL, "", "POST", bindings, buf_text(&binding), 201);
+}
+
+#define LOGGER                                                                                     \
+    WORKLOAD("Deployment",                                                                         \
+             HOST_PATH("/var/log") "," CONTAINER("main", ADDS("'NET_ADMIN'") HOST_PORT(81)))
+
+START_TEST(a_grant_allows_exactly_what_it_names)
+{
+    static const struct {
+        const char *patch, *remedy;
+    } others[] = {
+        {PATCH(HOST_PATH("/var")), "--host-path /var`"},
+        {PATCH(HOST_PATH("/var/log/link")), "--host-path /var/log/link`"},
+        {PATCH(HOST_PATH("/$(reboot)")), "--host-path VALUE`"},
+        {PATCH(CONTAINER("main", HOST_PORT(22))), "--host-port 22`"},
+        {PATCH(CONTAINER("main", ADDS("'NET_ADMIN','ALL'"))), "default --capability ALL`"},
+        {PATCH("'hostIPC':true"), NULL},
+        {PATCH(CONTAINER("main", "'securityContext':{'privileged':true},")), NULL},
+    };
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, DEPLOYMENTS, LOGGER, 403);
+    SAYS("`shoal access grant default --host-path /var/log --capability NET_ADMIN --host-port 81`");
+    grant(EVERYWHERE, GROUP);
+    post(tenant, DEPLOYMENTS, LOGGER, 201);
+    for (int i = 0; i < COUNT(others); i++) {
+        patch(owner, WEB, others[i].patch, 403);
+        patch(tenant, WEB, others[i].patch, 403);
+        ck_assert_msg(others[i].remedy != NULL ? strstr(response.text, others[i].remedy) != NULL
+                                               : strstr(response.text, "grant") == NULL,
+                      "%s", response.text);
+    }
+    patch(tenant, WEB, PATCH("'hostname':'a'"), 200);
+    call(NULL, "", "DELETE", EVERYWHERE "/g", "", 200);
+    post(tenant, MAPS, ANY, 403);
+}
+END_TEST
+
+START_TEST(a_tenant_can_neither_grant_nor_borrow)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    grant(BINDINGS, USER "," GROUP);
+    post(owner, EVERYWHERE, BINDING("g", USER "," ROBOT), 201);
+    post(tenant, DEPLOYMENTS, LOGGER, 403);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api/trust");
+    TCase *tcase = tcase_create("trust");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, privileges_keep_tenants_out, 0, COUNT(privileges));
+    tcase_add_loop_test(tcase, tenants_keep_privileges_out_after_they_have_left, 0,
+                        2 * COUNT(privileges));
+    tcase_add_loop_test(tcase, a_tenant_can_only_view_while_privileges_remain, 0,
+                        COUNT(privileges) - 1);
+    tcase_add_test(tcase, a_workload_from_an_older_agent_suspends_tenants);
+    tcase_add_test(tcase, an_old_pod_counts_after_its_template_has_changed);
+    tcase_add_loop_test(tcase, a_role_that_is_written_later_does_not_mix_them, 0, 2);
+    tcase_add_test(tcase, a_new_namespace_has_no_past_except_for_what_still_names_it);
+    tcase_add_loop_test(tcase, an_earlier_account_gains_nothing, 0, 4);
+    tcase_add_test(tcase, the_accounts_of_a_chart_are_trusted_with_it);
+    tcase_add_test(tcase, only_an_administrator_changes_trust);
+    tcase_add_loop_test(tcase, a_patch_does_not_lend_privileges, 0, 2 * COUNT(loans));
+    tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
+    tcase_add_test(tcase, a_grant_allows_exactly_what_it_names);
+    tcase_add_test(tcase, a_tenant_can_neither_grant_nor_borrow);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
