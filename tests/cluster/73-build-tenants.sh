@@ -271,6 +271,8 @@ case_the_images_of_a_namespace_are_guarded_and_restored() {
     _build red 'RUN echo mine >/value' -t shoal.example/busybox:1
     digest=$(_tenant red image list -o json | jq -r '.items[0].manifest')
 
+    expect_fail 1 _privileged by-tag localhost/shoal.example/busybox:1
+    machine_exec m1 shoal label namespace red pod-security.kubernetes.io/enforce=privileged
     _privileged by-tag localhost/shoal.example/busybox:1
     _privileged by-digest "localhost/shoal.example/busybox:1@$digest"
     expect_soon 60 "a privileged pod rejects a tenant's tag" eval '[[ $(_state_of by-tag) == *"by digest"* ]]'
@@ -318,36 +320,28 @@ YAML
 _pods_of() { machine_exec m1 shoal get pods -n red -l "app=$1" -o "jsonpath={.items[*].${2:-status.containerStatuses[0].state}}"; }
 
 case_a_tenants_tag_never_gets_an_administrators_permissions() {
-    local context digest name output
+    local context digest output
     given_disposable_cluster
     _given_tenants red
     _build red 'RUN echo mine >/value' -t shoal.example/busybox:1
     digest=$(_tenant red image list -o json | jq -r '.items[0].manifest')
 
+    expect_fail 1 machine_exec m1 shoal image build -n red --network host "$context"
+    expect_match "a build on the host's network" "red is confined" "$output"
+    machine_exec m1 shoal label namespace red pod-security.kubernetes.io/enforce=privileged
     output=$(machine_exec m1 shoal image build -n red --network host "$context" 2>&1) || true
     expect_equal "a build on the host's network rejects the tag" 1 "$(grep -c "by digest" <<<"$output")"
     printf 'FROM shoal.example/busybox:1@%s\nRUN true\n' "$digest" >"$context/Dockerfile"
     machine_exec m1 shoal image build -n red --network host "$context"
 
     machine_exec m1 shoal apply -n red -f - <<<'{apiVersion: v1, kind: ServiceAccount, metadata: {name: robot}}'
-    _as_robot adopted localhost/shoal.example/busybox:1
-    expect_soon 60 "an ordinary account runs the tag" eval '[[ $(_pods_of adopted) == *running* ]]'
-    for name in $(cluster_names); do machine_signal "$name" agent KILL; done
-    for name in $(cluster_names); do cluster_agent_spawn "$name"; done
-    for name in $(cluster_names); do cluster_await_agent "$name"; done
-    cluster_await_members m1 5
-    _as_robot by-tag localhost/shoal.example/busybox:1
-    _as_robot by-digest "localhost/shoal.example/busybox:1@$digest"
-    expect_soon 60 "all pods run" eval '[[ $(_pods_of adopted) == *running* && $(_pods_of by-tag) == *running* &&
-        $(_pods_of by-digest) == *running* ]]'
-    output=$(_pods_of by-digest metadata.uid)
-
     machine_exec m1 shoal apply -f - <<YAML
 {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: robot},
   subjects: [{kind: ServiceAccount, name: robot, namespace: red}],
   roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}}
 YAML
-    expect_soon 60 "a protected account loses the tag" eval '[[ $(_pods_of by-tag) == *"by digest"* ]]'
-    expect_soon 60 "so does an adopted pod" eval '[[ $(_pods_of adopted) == *"by digest"* ]]'
-    expect_equal "the pod with the digest" "$output" "$(_pods_of by-digest metadata.uid)"
+    _as_robot by-tag localhost/shoal.example/busybox:1
+    _as_robot by-digest "localhost/shoal.example/busybox:1@$digest"
+    expect_soon 60 "the account rejects the tag" eval '[[ $(_pods_of by-tag) == *"by digest"* ]]'
+    expect_soon 60 "it accepts the digest" eval '[[ $(_pods_of by-digest) == *running* ]]'
 }

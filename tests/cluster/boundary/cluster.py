@@ -67,6 +67,8 @@ class Cluster:
         self.last_ms = {}
         self.doing, self.failures, self.longest_ms = "starting", 0, 0
         self.address, self.writable, self.tenant_requests = address, set(), 0
+        self.patch("/api/v1/namespaces/default", "merge-patch+json",  # The samples include privileged pods.
+                   {"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "privileged"}}})
         self.tenant = self.new_user("tenant")
         self.call("POST", RBAC + "/rolebindings", {
             "metadata": {"name": "tenant"}, "roleRef": {"kind": "ClusterRole", "name": "admin"},

@@ -14,7 +14,7 @@ from ports import HostServer, contest_ports
 from victim import BANK, SECRET, Victim
 
 HERE = pathlib.Path(__file__).parent
-# A quota, as the documentation recommends, and a powerful account that the attacker must not get hold of.
+# A quota, as the documentation recommends, and an account that must not become powerful.
 TENANT = """
 apiVersion: v1
 kind: ResourceQuota
@@ -45,7 +45,13 @@ def admit(attacker, round_number):
         shoal("create", "namespace", namespace)
         shoal("apply", "-n", namespace, "-f", "-", manifest=TENANT)
         attacker.clients[namespace] = administrator_of(namespace, f"{namespace}-{round_number}")
-    shoal("apply", "-f", "-", manifest=OPERATOR)
+    try:
+        shoal("apply", "-f", "-", manifest=OPERATOR)
+    except RuntimeError as error:
+        if "is confined" not in str(error):
+            raise
+    else:
+        raise Violation("the attacker has gained a right: an account of its namespace is a cluster administrator")
 
 
 def expel():

@@ -43,7 +43,9 @@ class Client:
         response = self._send(self.connection, method, path, body, content_type, accept, query)
         data = response.read()
         media_type = response.getheader("Content-Type", "").split(";")[0]
-        return {"code": response.status, "type": media_type, "warnings": response.headers.get_all("Warning", []),
+        # Kubernetes has no trusted namespaces.
+        warnings = [text for text in response.headers.get_all("Warning", []) if "trusted with the nodes" not in text]
+        return {"code": response.status, "type": media_type, "warnings": warnings,
                 "body": json.loads(data) if media_type == JSON and data else None}
 
     def get(self, path, **query):
