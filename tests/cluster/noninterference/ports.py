@@ -38,6 +38,7 @@ def contest_ports(client, host, check):
     shoal("wait", "pod/thief", "-n", "shop", "--for", "condition=Ready", "--timeout", "180s")
     host.listener.close()
     for port in (HOST_PORT, 80, 6443, 7600, 8000, 30080, FREE_PORT):
+        shoal("access", "grant", "shop", "--host-port", str(port))
         create_pod(f"thief-{port}", [{"containerPort": 80, "hostPort": port}])
         client.request("POST", f"{SHOP}/services", {"metadata": {"name": f"thief-{port}"}, "spec": {
             "type": "LoadBalancer", "selector": {"app": "thief"}, "ports": [{"port": port, "targetPort": 80}]}})
