@@ -5,6 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "model/encoding/json_field.h"
+#include "model/object/first_name.h"
 #include "model/pod/qos.h"
 #include "model/validation/node.h"
 
@@ -12,6 +13,7 @@
 
 struct node_merge {
     bool overwrites, has_changed;
+    const json_t *node_name;
     struct buf *kept;
 };
 
@@ -33,7 +35,10 @@ static bool takes_saved(struct node_merge *merge, const char *name, const json_t
 {
     if (describes_host(name) || json_equal(current, saved))
         return false;
-    if (current != NULL && !merge->overwrites) {
+    /* The successor of a renamed node gets the pods that select its first name. */
+    const bool is_default =
+        strcmp(name, MODEL_LABEL_FIRST_NAME) == 0 && json_equal(current, merge->node_name);
+    if (current != NULL && !is_default && !merge->overwrites) {
         buf_printf(merge->kept, "%s%s", merge->kept->size_bytes > 0 ? ", " : "", name);
         return false;
     }
@@ -53,8 +58,10 @@ static size_t find_taint(const json_t *taints, const json_t *taint)
 
 bool model_entry_merge_node(json_t *node, const json_t *saved, bool overwrites, struct buf *kept)
 {
-    struct node_merge merge = {.overwrites = overwrites, .kept = kept};
     json_t *labels = field_at(node, "metadata.labels"), *taints = field_at(node, "spec.taints");
+    struct node_merge merge = {.overwrites = overwrites,
+                               .node_name = json_object_get(labels, "kubernetes.io/hostname"),
+                               .kept = kept};
     JSON_OBJECT_FOREACH (name, value, field_at(saved, "metadata.labels"))
         if (takes_saved(&merge, name, json_object_get(labels, name), value))
             (void)json_object_set(labels, name, value);

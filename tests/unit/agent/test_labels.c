@@ -116,6 +116,24 @@ START_TEST(a_backup_does_not_describe_new_hardware)
 }
 END_TEST
 
+static json_t *node_first_named(const char *name)
+{
+    return json_pack("{s:{s:{s:s, s:s}}}", "metadata", "labels", "kubernetes.io/hostname", "new",
+                     "shoal.dev/first-name", name);
+}
+
+START_TEST(the_successor_of_a_renamed_node_gets_its_first_name)
+{
+    json_auto_t *saved = node_first_named("old"), *successor = node_first_named("new"),
+                *also_renamed = node_first_named("other");
+    buf_auto_t kept = BUF_INIT;
+    ck_assert(model_entry_merge_node(successor, saved, false, &kept));
+    ck_assert(json_equal(successor, saved));
+    ck_assert(!model_entry_merge_node(also_renamed, saved, false, &kept));
+    ck_assert_str_eq(buf_text(&kept), "shoal.dev/first-name");
+}
+END_TEST
+
 static void teardown(void)
 {
     json_decref(cluster.labels);
@@ -132,6 +150,7 @@ int main(void)
     tcase_add_test(cases, flags_and_users_win);
     tcase_add_test(cases, time_slicing_changes_the_product);
     tcase_add_test(cases, a_backup_does_not_describe_new_hardware);
+    tcase_add_test(cases, the_successor_of_a_renamed_node_gets_its_first_name);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
