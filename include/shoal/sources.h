@@ -14,6 +14,17 @@ void core_source_name(const struct core *core, const char *namespace_name, const
 void core_source_plan(const struct core *core, const struct model_source_copy *own,
                       struct model_source_plan *ret_plan);
 
+/* Chooses live peers that may have files of the source, because they have sources of its namespace.
+ * Returns their number. O(records of the namespace). */
+size_t core_source_holders(const struct core *core, const char *name, uint64_t *ret_nodes,
+                           size_t nodes_max);
+
+/* Returns true if the source's namespace has been deleted. */
+bool core_source_is_orphaned(const struct core *core, const char *name);
+/* Returns true if a download should continue without a pod, because the template of a Deployment or
+ * StatefulSet has the source. O(those of the namespace). */
+bool core_source_is_wanted(const struct core *core, const char *name, const char *description);
+
 enum core_copy_verdict {
     CORE_COPY_KEEP,
     CORE_COPY_EXPIRED,  /* Drop it unless a pod is using it. */

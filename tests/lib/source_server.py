@@ -4,7 +4,7 @@
 
 Large files are redirected to a second server on PORT + 1, as the Hub does. tests/release/sources checks that
 huggingface_hub accepts this Hub. A path with "private" in it needs the bearer token "secret". Prints "PORT PATH BYTES
-AUTHORIZATION" for each response. The file DIRECTORY/fault selects a fault for the contents of files:
+AUTHORIZATION STATUS CLIENT_PORT" for each response. The file DIRECTORY/fault selects a fault for the contents of files:
 
     lie       changes the last byte
     cut       closes the connection halfway, unless a range was requested
@@ -13,10 +13,18 @@ AUTHORIZATION" for each response. The file DIRECTORY/fault selects a fault for t
     longer    sends one more byte
     unsized   sends no Content-Length
     plain     redirects to http://
+    down      responds with status 503, and interrupts running responses
+    whole     ignores ranges
+    untagged  sends no ETag
 
-DIRECTORY/names, a JSON list, replaces the names in listings.
+DIRECTORY/names, a JSON list, replaces the names in listings. Other files in DIRECTORY set:
+
+    quota     "REQUESTS SECONDS HEADER" limits the requests for a repository's files, with RateLimit or Retry-After
+    rate      the bytes per second of each response
+    region    the region of the buckets
 """
 
+import functools
 import hashlib
 import http.server
 import json
@@ -25,6 +33,7 @@ import re
 import ssl
 import sys
 import threading
+import time
 import urllib.parse
 from xml.sax.saxutils import escape
 
@@ -34,6 +43,15 @@ LARGE_BYTES = 1000
 
 
 def checksum(path, algorithm, prefix=b""):
+    return cached_checksum(path, path.stat().st_mtime_ns, algorithm, prefix)
+
+
+def etag_of(path):
+    return checksum(path, "md5") if path.stat().st_size < 1 << 20 else f"{path.stat().st_mtime_ns}-2"
+
+
+@functools.cache
+def cached_checksum(path, _modified, algorithm, prefix):
     with path.open("rb") as file:
         return hashlib.file_digest(file, lambda: hashlib.new(algorithm, prefix)).hexdigest()
 
@@ -47,10 +65,13 @@ def describe(name, path):
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
     def log_message(self, *_):
         pass
 
     def respond(self, status, body=b"", **headers):
+        self.status = status
         self.send_response(status)
         for name, value in {"Content_Length": len(body), **headers}.items():
             if value is not None:
@@ -76,16 +97,24 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def send_file(self, path, **headers):
         fault, size = self.setting("fault"), path.stat().st_size
-        wanted = re.fullmatch(r"bytes=(\d+)-", self.headers.get("Range", "")) if fault != "die" else None
-        start = int(wanted[1]) if wanted else 0
-        end = size // 2 if fault in ("cut", "change", "die") and not wanted and size >= LARGE_BYTES else size
-        etag = "changed" if fault == "change" and wanted else checksum(path, "md5") if size < 1 << 20 else "parts-2"
+        if fault == "down":
+            return self.respond(503)
+        wanted = re.fullmatch(r"bytes=(\d+)-(\d*)", self.headers.get("Range", "")) if fault not in ("die", "whole", "unsized") else None
+        start, stop = (int(wanted[1]), min(size, int(wanted[2] or size) + 1)) if wanted else (0, size)
+        if wanted and start >= size:
+            return self.respond(416, Content_Range=f"bytes */{size}")
+        end = size // 2 if fault in ("cut", "change", "die") and not wanted and size >= LARGE_BYTES else stop
+        etag = None if fault == "untagged" else '"changed"' if fault == "change" and start else f'"{etag_of(path)}"'
+        self.close_connection |= end < stop or fault == "unsized"
         self.respond(206 if wanted else 200, **{
-            "Content_Length": None if fault == "unsized" else size - start + (fault == "longer"), "ETag": f'"{etag}"',
-            "Content_Range": f"bytes {start}-{size - 1}/{size}" if wanted else None, **headers})
+            "Content_Length": None if fault == "unsized" else stop - start + (fault == "longer"), "ETag": etag,
+            "Content_Range": f"bytes {start}-{stop - 1}/{size}" if wanted else None, **headers})
         with path.open("rb") as file:
             file.seek(start)
-            while self.command == "GET" and (data := file.read(min(1 << 18, end - file.tell()))):
+            while self.command == "GET" and (data := file.read(min(1 << 16, end - file.tell()))):
+                time.sleep(len(data) / float(self.setting("rate") or "inf"))
+                if self.setting("fault") == "down":
+                    raise ConnectionAbortedError
                 self.wfile.write(data[:-1] + bytes([data[-1] ^ 1]) if fault == "lie" and file.tell() == size else data)
                 self.sent_bytes += len(data)
         self.wfile.write(b"x" * (fault == "longer"))
@@ -100,12 +129,29 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def send_bucket(self, bucket, query):
         prefix = query.get("prefix", "")
         entries, cursor = self.page_of(self.server.root / bucket / prefix, int(query.get("continuation-token", 0)))
-        contents = "".join(f"<Contents><Key>{escape(prefix + name)}</Key><Size>{size}</Size></Contents>"
-                           for name, size in [("", 0)] + [(name, path.stat().st_size) for name, path in entries] if prefix + name)
+        objects = [("", 0, "")] + [(name, path.stat().st_size, etag_of(path)) for name, path in entries]
+        contents = "".join(f"<Contents><Key>{escape(prefix + name)}</Key><Size>{size}</Size>"
+                           f"<ETag>&quot;{etag * (self.setting('fault') != 'untagged')}&quot;</ETag></Contents>"
+                           for name, size, etag in objects if prefix + name)
         self.respond(200, (f"<ListBucketResult><IsTruncated>{str(bool(cursor)).lower()}</IsTruncated>{contents}"
                            f"<NextContinuationToken>{cursor}</NextContinuationToken></ListBucketResult>").encode())
 
+    def exceeds_quota(self):
+        """Counts the request, and rejects it if the window is used up."""
+        requests, seconds, header = (self.setting("quota") or "inf 0 -").split()
+        with self.server.lock:
+            if time.monotonic() >= self.server.window_end:
+                self.server.window_end, self.server.used = time.monotonic() + int(seconds), 0
+            self.server.used += 1
+            if self.server.used <= float(requests):
+                return False
+        left = int(self.server.window_end - time.monotonic()) + 1
+        self.respond(429, **{header: f'"resolvers";r=0;t={left}' if header == "RateLimit" else left})
+        return True
+
     def resolve(self, repository, name):
+        if self.exceeds_quota():
+            return
         entry = describe(name, self.server.root / repository / name)
         path = urllib.parse.quote(f"/{repository}/{name}")
         if "lfs" in entry:
@@ -119,6 +165,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         api = re.fullmatch(r"/api/(?:models/)?(.+)/(revision|tree)/(.+)", path)
         if is_first and "private" in path and self.headers["Authorization"] != "Bearer secret":
             self.respond(401, X_Error_Message="Invalid username or password.")
+        elif self.setting("region") not in self.headers.get("Authorization", ""):
+            self.respond(301, x_amz_bucket_region=self.setting("region"))
         elif api and api[2] == "revision" and api[3] in ("main", "refs/pr/1"):
             self.respond(200, json.dumps({"id": api[1], "sha": COMMIT}).encode())
         elif api and api[3] == COMMIT:
@@ -136,30 +184,39 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         url = urllib.parse.urlsplit(self.path)
-        self.sent_bytes = 0
+        self.sent_bytes = self.status = 0
         try:
             self.route(urllib.parse.unquote(url.path), dict(urllib.parse.parse_qsl(url.query)))
         except OSError:
-            pass  # The client has disconnected.
-        self.server.report(f"{self.server.server_port} {url.path} {self.sent_bytes} {self.headers['Authorization']}")
+            self.close_connection = True
+        self.server.report(f"{self.server.server_port} {url.path} {self.sent_bytes} {self.headers['Authorization']} "
+                           f"{self.status} {self.client_address[1]}")
 
     do_HEAD = do_GET
 
 
+class Server(http.server.ThreadingHTTPServer):
+    request_queue_size, lock, window_end = 64, threading.Lock(), 0
+
+    def handle_error(self, request, client_address):
+        if not isinstance(sys.exception(), OSError):  # Clients disconnect at any time.
+            super().handle_error(request, client_address)
+
+
 def start(root, ports, report, certificate=None, key=None, host=""):
     """Starts both servers, and returns their ports."""
-    servers = [http.server.ThreadingHTTPServer((host, port), Handler) for port in ports]
+    servers = [Server((host, port), Handler) for port in ports]
     for server in servers:
         server.root, server.report, server.scheme = pathlib.Path(root), report, "https" if certificate else "http"
         server.ports = [each.server_port for each in servers]
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate, key)
-            server.socket = context.wrap_socket(server.socket, server_side=True)
+            server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
         threading.Thread(target=server.serve_forever, daemon=True).start()
     return servers[0].ports
 
 
 if __name__ == "__main__":
-    start(sys.argv[1], [int(sys.argv[2]), int(sys.argv[2]) + 1], lambda line: print(line, flush=True), *sys.argv[3:])
+    start(sys.argv[1], [int(sys.argv[2]), int(sys.argv[2]) + 1], lambda line: print(line + "\n", end="", flush=True), *sys.argv[3:])
     threading.Event().wait()

@@ -45,27 +45,48 @@ static int fail_with_response(struct http_exchange *exchange, struct error *erro
     return -1;
 }
 
-int peer_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
-             uint32_t head_ms_max, const atomic_bool *cancelled,
-             struct http_exchange **ret_exchange, struct error *error)
+/* Takes ownership of `exchange`, which may be NULL. */
+static int get_from_peer(struct jobs *jobs, uint64_t node, const struct peer_target *target,
+                         struct http_request request, struct http_exchange *exchange,
+                         struct http_exchange **ret_exchange, struct error *error)
 {
-    struct http_exchange *exchange = NULL;
     struct http_url url = {.host = "member", .port = 80};
     const char *text = peer_target_text(target);
-    if (text == NULL || strlen(text) >= sizeof(url.target))
+    if (text == NULL || strlen(text) >= sizeof(url.target)) {
+        http_end(exchange);
         return error_set(
             error, ERROR_INVALID,
             "cannot send a request to another node: the request path is invalid or too long");
+    }
     memcpy(url.target, text, strlen(text) + 1);
-    int fd = connect_to(jobs, node, error);
-    if (fd < 0)
-        return -1;
-    const struct http_request request = {
-        .url = &url, .connected_fd = fd, .idle_timeout_ms = head_ms_max, .cancelled = cancelled};
-    if (http_begin(&request, &exchange, error) < 0)
-        return -1;
+    request.url = &url;
+    if (!http_again(exchange, &request)) {
+        http_end(exchange);
+        request.connected_fd = connect_to(jobs, node, error);
+        if (request.connected_fd < 0 || http_begin(&request, &exchange, error) < 0)
+            return -1;
+    }
     if (http_status(exchange) != 200)
         return fail_with_response(exchange, error);
     *ret_exchange = exchange;
     return 0;
+}
+
+int peer_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
+             uint32_t head_ms_max, const atomic_bool *cancelled,
+             struct http_exchange **ret_exchange, struct error *error)
+{
+    const struct http_request request = {.idle_timeout_ms = head_ms_max, .cancelled = cancelled};
+    return get_from_peer(jobs, node, target, request, NULL, ret_exchange, error);
+}
+
+int peer_get_next(struct jobs *jobs, uint64_t node, const struct peer_target *target,
+                  uint32_t head_ms_max, const atomic_bool *cancelled,
+                  struct http_exchange **exchange, struct error *error)
+{
+    const struct http_request request = {
+        .idle_timeout_ms = head_ms_max, .cancelled = cancelled, .keeps_alive = true};
+    struct http_exchange *previous = *exchange;
+    *exchange = NULL;
+    return get_from_peer(jobs, node, target, request, previous, exchange, error);
 }

@@ -11,5 +11,10 @@
 int peer_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
              uint32_t head_ms_max, const atomic_bool *cancelled,
              struct http_exchange **ret_exchange, struct error *error);
+/* Like `peer_get`, but reuses the connection of `*exchange`, which is NULL or an earlier result for
+ * the same node. It is NULL after a failure. */
+int peer_get_next(struct jobs *jobs, uint64_t node, const struct peer_target *target,
+                  uint32_t head_ms_max, const atomic_bool *cancelled,
+                  struct http_exchange **exchange, struct error *error);
 
 #endif

@@ -12,10 +12,11 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "blob_proofs.h"
-#include "image/stream.h"
+#include "image/tree.h"
 #include "images_internal.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
@@ -25,6 +26,7 @@
 #include "pulls.h"
 #include "registry/registry.h"
 #include "runtime/root.h"
+#include "sources/copies.h"
 #include "state/step.h"
 
 /* Maximum concurrent registry fetches for peers. At the limit, peers try the next node. */
@@ -61,7 +63,8 @@ struct reader {
     uint64_t offset_bytes;
     uint64_t stride, sent_bytes;
     uint64_t ahead_bytes; /* The offset at which the next read-ahead is due. */
-    bool waits;
+    bool waits, was_complete;
+    bool is_source; /* It reads a file of the source volume whose image is `origin`. */
     void (*on_more)(void *user);
     void *user;
 };
@@ -233,7 +236,7 @@ static bool lists_blob(struct agent *agent, const char *manifest_digest, const c
     JSON_ARRAY_FOREACH (layer, json_object_get(manifest, "layers"))
         found = found || strcmp(field_text(layer, "digest"), digest) == 0;
     found = (found && !names_an_image(agent, digest) &&
-             !image_blob_is_stream(agent->image_store, digest)) ||
+             !image_blob_is_tree(agent->image_store, digest)) ||
             strcmp(field_text(manifest, "config.digest"), digest) == 0;
     return found;
 }
@@ -268,6 +271,21 @@ bool blobs_is_proven(void *context, const char *digest, const char *secrets)
            blob_proofs_have(agent->images->proofs, secrets, digest, NULL);
 }
 
+/* Users of a namespace cannot read the files of sources. Neither can a pull for a registry's
+ * manifest, which names its image only together with a size. */
+static bool asks_for_source(const struct api_blob_request *request)
+{
+    return request->namespace_name == NULL && request->size_bytes == 0 && request->image != NULL &&
+           string_has_prefix(request->image, SOURCE_IMAGE_PREFIX);
+}
+
+static enum image_blob_state open_served(const struct agent *agent, bool is_source,
+                                         const char *origin, const char *digest, int *ret_fd)
+{
+    return is_source ? image_tree_open(agent->image_store, origin, digest, ret_fd)
+                     : image_store_blob_from(agent->image_store, origin, digest, ret_fd);
+}
+
 int blobs_open_one(void *context, const struct api_blob_request *given, void (*on_more)(void *user),
                    void *user, void **ret_blob, struct error *error)
 {
@@ -284,16 +302,19 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     if (agent->images->blobs == NULL || agent->closing)
         return error_set(error, ERROR_UNAVAILABLE,
                          "images are unavailable while the agent is starting or stopping");
-    peers_origin(request->image, request->secrets, origin);
-    enum image_blob_state state =
-        image_store_blob_from(agent->image_store, origin, request->digest, &fd);
+    const bool is_source = asks_for_source(request);
+    if (is_source)
+        (void)snprintf(origin, sizeof(origin), "%s", request->image);
+    else
+        peers_origin(request->image, request->secrets, origin);
+    enum image_blob_state state = open_served(agent, is_source, origin, request->digest, &fd);
     if (state == IMAGE_BLOB_DOWNLOADING && request->complete) {
         (void)close(fd);
         return error_set(error, ERROR_NOT_FOUND, "blob %s is not on this node yet",
                          request->digest);
     }
     if (state == IMAGE_BLOB_NONE) {
-        if (request->image == NULL)
+        if (request->image == NULL || is_source)
             return error_set(error, ERROR_NOT_FOUND, "blob %s is not on this node",
                              request->digest);
         if (begin_fetch(agent->images->blobs, origin, request, &fetch, error) < 0)
@@ -303,6 +324,8 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     *reader = (struct reader){.agent = agent,
                               .fetch = fetch,
                               .fd = fd,
+                              .is_source = is_source,
+                              .was_complete = state == IMAGE_BLOB_COMPLETE,
                               .offset_bytes = request->offset_bytes,
                               .stride = request->stride,
                               .on_more = on_more,
@@ -335,8 +358,11 @@ static int at_end(struct reader *reader, enum image_blob_state state, enum api_l
 {
     struct stat status;
     bool fetching = reader->fetch != NULL && !reader->fetch->ended;
-    /* The download is lost if its file was unlinked, which never happens to a complete blob. */
-    bool gone = reader->fd >= 0 && (fstat(reader->fd, &status) < 0 || status.st_nlink == 0);
+    /* The download is lost if its file was unlinked, which never happens to a complete blob. The
+     * checksum of a source's file has no link at all. */
+    const bool needs_link = !reader->is_source || !reader->was_complete;
+    bool gone =
+        reader->fd >= 0 && (fstat(reader->fd, &status) < 0 || (needs_link && status.st_nlink == 0));
     if (gone || (state == IMAGE_BLOB_NONE && !fetching))
         return error_set(error, ERROR_UNAVAILABLE, "the download of the image blob was aborted");
     if (state == IMAGE_BLOB_COMPLETE && reader->fd >= 0) {
@@ -374,8 +400,8 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
     reader->waits = false;
     /* Get the blob's state before reading. If it is complete at this point, the read cannot miss
      * any bytes. */
-    enum image_blob_state state = image_store_blob_from(
-        agent->image_store, reader->origin, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
+    enum image_blob_state state = open_served(agent, reader->is_source, reader->origin,
+                                              reader->digest, reader->fd < 0 ? &reader->fd : NULL);
     if (reader->fd < 0)
         return at_end(reader, state, ret_state, error);
     uint64_t stripe_left_bytes = API_BLOB_STRIPE_BYTES - reader->sent_bytes % API_BLOB_STRIPE_BYTES;

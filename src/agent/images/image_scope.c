@@ -13,7 +13,7 @@
 #include "base/bytes.h"
 #include "image/digest.h"
 #include "image/namespace.h"
-#include "image/stream.h"
+#include "image/tree.h"
 #include "model/pipeline/pipeline.h"
 #include "os/file.h"
 
@@ -65,7 +65,7 @@ int image_scope_check(const struct image *image, const char *namespace_name, str
 {
     bool files = false;
     char owner[IMAGE_NAMESPACE_BYTES_MAX];
-    if (image_has_stream(image))
+    if (image_has_tree(image))
         return error_set(error, ERROR_DENIED, "the image contains the data of a source volume");
     /* If the owner has pushed the image to a registry, that registry decides who may pull it. */
     if (image_namespace_among(&image->references, owner) && strcmp(owner, namespace_name) != 0 &&

@@ -120,21 +120,27 @@ static void choose_peers_on_loop(void *owner, void *context)
 
 /* ---- Requesting from one peer */
 
-/* Records whether any bytes reached the sink, and whether the sink caused a failure. */
-struct transfer {
-    const struct image_sink *sink;
-    bool begun, rejected;
-};
-
-static int copy_body(struct http_exchange *exchange, struct transfer *transfer, struct error *error)
+int peers_transfer(struct peer_transfer *transfer, uint64_t node, const struct peer_target *target,
+                   const struct image_sink *sink, struct error *error)
 {
     struct bytes piece = {.data = NULL};
+    if (node != transfer->node) {
+        http_end(transfer->exchange);
+        transfer->exchange = NULL;
+    }
+    transfer->node = node;
+    transfer->begun = transfer->rejected = false;
+    if (peer_get_next(transfer->jobs, node, target, transfer->head_ms_max, transfer->cancelled,
+                      &transfer->exchange, error) < 0)
+        return -1;
+    http_set_idle_timeout(transfer->exchange, BODY_MS_MAX);
+    atomic_store(&transfer->progress->node, node);
     do {
-        if (http_read(exchange, &piece, error) < 0)
+        if (http_read(transfer->exchange, &piece, error) < 0)
             return -1;
         transfer->begun = transfer->begun || piece.size_bytes > 0;
-        if (piece.size_bytes > 0 && transfer->sink->write(transfer->sink->context, piece.data,
-                                                          piece.size_bytes, error) < 0) {
+        if (piece.size_bytes > 0 &&
+            sink->write(sink->context, piece.data, piece.size_bytes, error) < 0) {
             transfer->rejected = true;
             return -1;
         }
@@ -162,21 +168,6 @@ bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
                     const atomic_bool *cancelled)
 {
     return ask_about_blob(jobs, node, digest, NULL, cancelled);
-}
-
-static int fetch_from_peer(struct peers *peers, uint64_t node, const struct peer_target *target,
-                           struct transfer *transfer, struct error *error)
-{
-    struct http_exchange *exchange = NULL;
-    uint32_t head_ms_max = peers->options.registry != NULL ? HEAD_MS_MAX : HEAD_LOADED_MS_MAX;
-    if (peer_get(peers->options.jobs, node, target, head_ms_max, peers->options.cancelled,
-                 &exchange, error) < 0)
-        return -1;
-    http_set_idle_timeout(exchange, BODY_MS_MAX);
-    atomic_store(&peers->options.progress->node, node);
-    int result = copy_body(exchange, transfer, error);
-    http_end(exchange);
-    return result;
 }
 
 /* ---- The source */
@@ -269,7 +260,6 @@ static int from_peers(struct peers *peers, const char *digest, uint64_t size_byt
                       uint64_t offset_bytes, const struct image_sink *sink, struct error *error)
 {
     struct query query = {.digest = digest};
-    struct transfer transfer = {.sink = sink};
     char running[IMAGE_DIGEST_BYTES_MAX];
     struct stripes stripes = {.jobs = peers->options.jobs,
                               .cancelled = peers->options.cancelled,
@@ -289,7 +279,13 @@ static int from_peers(struct peers *peers, const char *digest, uint64_t size_byt
         if (has_failed(peers, node))
             continue;
         peer_target_auto_t target = blob_target(peers, digest, size_bytes, offset_bytes, may_fetch);
-        result = fetch_from_peer(peers, node, &target, &transfer, error);
+        struct peer_transfer transfer = {
+            .jobs = peers->options.jobs,
+            .cancelled = peers->options.cancelled,
+            .progress = peers->options.progress,
+            .head_ms_max = peers->options.registry != NULL ? HEAD_MS_MAX : HEAD_LOADED_MS_MAX};
+        result = peers_transfer(&transfer, node, &target, sink, error);
+        http_end(transfer.exchange);
         if (result == 0)
             return 0;
         if (transfer.rejected)

@@ -14,6 +14,7 @@
 /* Progress that the event loop reads. */
 struct peers_progress {
     atomic_uint_fast64_t node; /* The node that is sending the blob, or 0 if it is the registry. */
+    atomic_bool is_limited;    /* A source waits for the end of a rate limit. */
 };
 
 /* Everything referenced must outlive the source. */
@@ -43,6 +44,21 @@ void peers_origin(const char *image, const char *secrets,
 struct peers *peers_new(const struct peers_options *options);
 void peers_free(struct peers *peers);
 const struct image_source *peers_source(struct peers *peers);
+
+/* Reads the blobs of images and the files of sources from peers. */
+struct peer_transfer {
+    struct jobs *jobs;
+    const atomic_bool *cancelled;
+    struct peers_progress *progress;
+    uint32_t head_ms_max;
+    /* The connection stays open for the next blob. The caller closes it with http_end(). */
+    uint64_t node;
+    struct http_exchange *exchange; /* NULL unless the node has accepted the last request. */
+    bool begun, rejected; /* Whether any bytes reached the sink, and whether the sink failed. */
+};
+struct peer_target;
+int peers_transfer(struct peer_transfer *transfer, uint64_t node, const struct peer_target *target,
+                   const struct image_sink *sink, struct error *error);
 
 /* Returns true if the node has the blob. Returns false if it does not respond within a second. */
 bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,

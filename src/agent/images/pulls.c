@@ -1,6 +1,6 @@
 /* Runs each image pull in its own low-priority thread, so that neither TLS nor unpacking delays the
  * event loop. Pods that need the same image share a pull. A pull is canceled when it has no
- * waiters. */
+ * waiters, except for the download of a source that a workload still names. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -22,6 +22,7 @@
 #include "podspec/pod_table.h"
 #include "pool/pool.h"
 #include "pulls.h"
+#include "sources/copies.h"
 #include "sources/receive.h"
 
 /* Interval between progress reports. Each report is gossiped to every node. */
@@ -32,6 +33,8 @@
 /* Initial backoff for pulls from peers; short, because a new node may not know all peers yet. */
 #define PAUSE_PEERS_MS      1000
 #define URL_SHOWN_BYTES_MAX 160
+/* A download without waiters is given up after this many attempts, which take 15 minutes. */
+#define UNATTENDED_FAILURES_MAX 8
 
 enum pull_state {
     PULL_QUEUED,
@@ -247,7 +250,8 @@ static struct pull *pull_of_pod(struct agent *agent, struct agent_pod *pod,
             return pod->pulls[i];
     MEM_AUTO char *namespace_name = mem_strndup(pod->key, strcspn(pod->key, "/"));
     struct pull *pull = find_or_create(agent->images->pulls, namespace_name, request);
-    pull->pods_count++;
+    if (pull->pods_count++ == 0)
+        pull->next_boot_ms = 0; /* The pod does not inherit the backoff of earlier ones. */
     pod->pulls = mem_realloc(pod->pulls, pod->pulls_count + 1, sizeof(pod->pulls[0]));
     return pod->pulls[pod->pulls_count++] = pull;
 }
@@ -265,9 +269,7 @@ static void note_shortage(const struct pull *pull)
 {
     struct images *images = pull->pulls->agent->images;
     const uint64_t missing_bytes =
-        pull->source != NULL
-            ? source_missing_bytes(pull->pulls->agent, atomic_load(&pull->progress.total_bytes))
-            : 0;
+        pull->source != NULL ? source_missing_bytes(pull->pulls->agent, &pull->progress) : 0;
     images->missing_bytes =
         images->lacks_space ? min_u64(images->missing_bytes, missing_bytes) : missing_bytes;
     images->lacks_space = true;
@@ -310,14 +312,40 @@ void pulls_add_sources(const struct agent *agent, struct image_strings *images)
             image_strings_add(images, pull->image);
 }
 
-void pulls_release(struct pull *pull)
+static bool outlives_waiters(const struct pull *pull)
 {
-    if (--pull->pods_count > 0)
-        return;
+    const struct agent *agent = pull->pulls->agent;
+    char name[MODEL_SOURCE_NAME_BYTES];
+    if (pull->source == NULL || agent->closing || pull->state == PULL_DONE ||
+        pull->failures_count >= UNATTENDED_FAILURES_MAX ||
+        (pull->state == PULL_FAILED && pull->error.code != ERROR_UNAVAILABLE))
+        return false;
+    source_copy_name(pull->image, name);
+    return core_source_is_wanted(agent->core, name, pull->source);
+}
+
+static void abandon_pull(struct pull *pull)
+{
     if (pull->state == PULL_RUNNING)
         atomic_store(&pull->progress.cancelled, true);
     else
         forget(pull);
+}
+
+/* The next tick decides about a source, because this may run during a step of the core. */
+void pulls_release(struct pull *pull)
+{
+    if (--pull->pods_count == 0 && (pull->source == NULL || pull->state == PULL_DONE))
+        abandon_pull(pull);
+}
+
+static void abandon_unwanted(struct pulls *pulls)
+{
+    for (struct pull *pull = TAILQ_FIRST(&pulls->list), *next; pull != NULL; pull = next) {
+        next = TAILQ_NEXT(pull, entry);
+        if (pull->pods_count == 0 && !outlives_waiters(pull))
+            abandon_pull(pull);
+    }
 }
 
 void pulls_leave(struct agent_pod *pod)
@@ -410,7 +438,9 @@ static void name_sender(const struct pull *pull, char text[static 80])
     struct core_member member;
     uint64_t node = atomic_load(&pull->peer_progress.node);
     text[0] = '\0';
-    if (node != 0 && core_member(pull->pulls->agent->core, node, &member))
+    if (atomic_load(&pull->peer_progress.is_limited))
+        (void)snprintf(text, 80, ", waiting for the server's rate limit");
+    else if (node != 0 && core_member(pull->pulls->agent->core, node, &member))
         (void)snprintf(text, 80, ", from %.*s", (int)member.record->name.size_bytes,
                        (const char *)member.record->name.data);
 }
@@ -440,7 +470,8 @@ static void describe(const struct pull *pull, struct pulls_wait *wait)
         (void)snprintf(wait->message, sizeof(wait->message),
                        "%s: waiting for other pulls to finish", subject);
     else if (total_bytes == 0)
-        (void)snprintf(wait->message, sizeof(wait->message), "%s: resolving", subject);
+        (void)snprintf(wait->message, sizeof(wait->message), "%s: resolving%s", subject,
+                       pull->source != NULL ? sender : "");
     else
         (void)snprintf(wait->message, sizeof(wait->message), "%s: %llu of %llu MB%s", subject,
                        (unsigned long long)megabytes(min_u64(done_bytes, total_bytes)),
@@ -479,7 +510,7 @@ static void finish(struct pull *pull)
         pull->kept = false;
         pull->pods_count--;
     }
-    if (pull->pods_count == 0) {
+    if (pull->pods_count == 0 && (pull->succeeded || atomic_load(&pull->progress.cancelled))) {
         pull->state = pull->succeeded ? PULL_DONE : PULL_FAILED;
         forget(pull);
     } else if (pull->succeeded) {
@@ -508,6 +539,7 @@ static void on_tick(uv_timer_t *timer)
     struct pulls *pulls = timer->data;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     struct pull *pull = NULL;
+    abandon_unwanted(pulls);
     TAILQ_FOREACH (pull, &pulls->list, entry)
         if (pull->state == PULL_FAILED && now_boot_ms >= pull->next_boot_ms)
             pull->state = PULL_QUEUED;
@@ -541,6 +573,7 @@ void pulls_close(struct agent *agent)
         return;
     pulls_keep_begin(agent);
     pulls_keep_end(agent);
+    abandon_unwanted(pulls);
     TAILQ_FOREACH (pull, &pulls->list, entry)
         ASSERT(pull->pods_count == 0 && atomic_load(&pull->progress.cancelled));
     while (!LIST_EMPTY(&pulls->running) || pulls->cleaning)

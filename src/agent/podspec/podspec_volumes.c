@@ -1,7 +1,7 @@
 /* Translates a pod's volumes into the runtime's description of them. */
 #include "base/json_text.h"
 #include "csi/csi.h"
-#include "image/stream.h"
+#include "image/tree.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/volume_type.h"
@@ -132,7 +132,7 @@ static void build_source(const struct volume_context *context, struct runtime_vo
     if (context->image == NULL)
         return;
     const char **layers = arena_alloc(&context->podspec->arena, 1, sizeof(*layers));
-    buf_printf(&path, "%s/" IMAGE_STREAM_DIRECTORY, context->image->lowerdirs.items[0]);
+    buf_printf(&path, "%s/" IMAGE_TREE_DIRECTORY, context->image->lowerdirs.items[0]);
     layers[0] = (const char *)arena_copy(&context->podspec->arena, path.data, path.size_bytes).data;
     built->layers = layers;
     built->layers_count = 1;

@@ -21,7 +21,7 @@ static const struct model_source_copy *choose_complete(const struct model_source
     const struct model_source_copy *best = first;
     for (const struct model_source_copy *copy = copies; copy < copies + count; copy++)
         if (copy->state == MODEL_COPY_COMPLETE && copy->node != own->node &&
-            strcmp(copy->blob, first->blob) == 0 &&
+            strcmp(copy->listing, first->listing) == 0 &&
             hash64_pair(seed, copy->node) > hash64_pair(seed, best->node))
             best = copy;
     return best;
@@ -38,12 +38,12 @@ void place_source_plan(const struct model_source_copy *copies, size_t count,
         if (copy->node == own->node) {
             ret_plan->has_failed = copy->state == MODEL_COPY_FAILED;
         } else if (copy->state == MODEL_COPY_COMPLETE) {
-            complete = complete == NULL || is_ahead(copy, complete) ? copy : complete;
+            if (copy->listing[0] != '\0' && (complete == NULL || is_ahead(copy, complete)))
+                complete = copy;
         } else if (copy->state == MODEL_COPY_FAILED) {
             failed = copy->position >= own->position ? copy : failed;
         } else if (is_ahead(copy, own)) {
             previous = previous == NULL || is_ahead(previous, copy) ? copy : previous;
-            ret_plan->size_bytes = max_u64(ret_plan->size_bytes, copy->size_bytes);
         }
     }
     if (own->avoids_peers) {
@@ -54,7 +54,6 @@ void place_source_plan(const struct model_source_copy *copies, size_t count,
     ret_plan->step = MODEL_SOURCE_FOLLOW;
     if (complete != NULL) {
         ret_plan->complete = *complete;
-        ret_plan->size_bytes = complete->size_bytes;
         upstream = previous != NULL ? previous : choose_complete(copies, count, complete, own);
     } else if (failed != NULL) { /* Otherwise, each node would try the broken source in turn. */
         ret_plan->step = MODEL_SOURCE_FAIL;
@@ -64,6 +63,25 @@ void place_source_plan(const struct model_source_copy *copies, size_t count,
         ret_plan->upstream = *upstream;
     else
         ret_plan->step = MODEL_SOURCE_DOWNLOAD;
+}
+
+size_t place_source_holders(const struct model_source_copy *copies, size_t count, uint64_t self,
+                            uint64_t *ret_nodes, size_t nodes_max)
+{
+    for (size_t found = 0; found < nodes_max; found++) {
+        const struct model_source_copy *best = NULL;
+        for (size_t i = 0; i < count; i++) {
+            bool is_new = copies[i].node != self && copies[i].listing[0] != '\0';
+            for (size_t j = 0; j < found; j++)
+                is_new = is_new && ret_nodes[j] != copies[i].node;
+            if (is_new && (best == NULL || copies[i].used_wall_ms > best->used_wall_ms))
+                best = &copies[i];
+        }
+        if (best == NULL)
+            return found;
+        ret_nodes[found] = best->node;
+    }
+    return nodes_max;
 }
 
 bool place_source_is_expired(const struct model_source_copy *copies, size_t count, size_t index,

@@ -31,9 +31,9 @@ char *model_source_copy_encode(const struct model_source_copy *copy)
     size_t size_bytes = 0;
     const struct bytes error = utf8_prefix(copy->error, sizeof(copy->error) - 1);
     json_auto_t *json = model_json_require(json_pack(
-        "{s:i, s:I, s:s, s:I, s:I, s:s%}", "state", (int)copy->state, "position",
-        (json_int_t)copy->position, "blob", copy->blob, "sizeBytes", (json_int_t)copy->size_bytes,
-        "usedMs", (json_int_t)copy->used_wall_ms, "error", copy->error, error.size_bytes));
+        "{s:i, s:I, s:s, s:s, s:I, s:s%}", "state", (int)copy->state, "position",
+        (json_int_t)copy->position, "blob", copy->blob, "listing", copy->listing, "usedMs",
+        (json_int_t)copy->used_wall_ms, "error", copy->error, error.size_bytes));
     return model_json_dump(json, &size_bytes);
 }
 
@@ -64,7 +64,6 @@ bool model_source_copy_decode(const char *key, struct bytes body,
     const int64_t position = field_number(json, "position", 0);
     struct model_source_copy copy = {.node = model_source_copy_node(key),
                                      .position = (uint64_t)position,
-                                     .size_bytes = (uint64_t)field_number(json, "sizeBytes", 0),
                                      .used_wall_ms = (wall_ms_t)field_number(json, "usedMs", 0)};
     if (copy.node == 0 || dot == NULL || dot - name >= MODEL_SOURCE_NAME_BYTES || state < 0 ||
         state > MODEL_COPY_FAILED || position <= 0 || position > INT64_MAX / 2)
@@ -72,6 +71,7 @@ bool model_source_copy_decode(const char *key, struct bytes body,
     copy.state = (enum model_copy_state)state;
     memcpy(copy.name, name, (size_t)(dot - name));
     (void)snprintf(copy.blob, sizeof(copy.blob), "%s", field_text(json, "blob"));
+    (void)snprintf(copy.listing, sizeof(copy.listing), "%s", field_text(json, "listing"));
     (void)snprintf(copy.error, sizeof(copy.error), "%s", field_text(json, "error"));
     *ret_copy = copy;
     return true;

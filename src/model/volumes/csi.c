@@ -52,6 +52,8 @@ static const char *attribute_problem(const char *name, const char *value, enum t
         {"sha256", TARGET_FILE | TARGET_OBJECT, "applies only to a single file"},
         {"include", TARGET_PREFIX | TARGET_REPOSITORY,
          "applies only to hf:// and to an s3:// URL that ends with a slash"},
+        {"exclude", TARGET_PREFIX | TARGET_REPOSITORY,
+         "applies only to hf:// and to an s3:// URL that ends with a slash"},
         {"endpoint", TARGET_ANY & ~TARGET_FILE, "applies only to s3:// and hf://"},
         {"region", TARGET_OBJECT | TARGET_PREFIX, "applies only to s3://"},
     };
@@ -66,7 +68,7 @@ static const char *attribute_problem(const char *name, const char *value, enum t
     for (size_t i = 0; i < MODEL_COUNT(known); i++)
         if (strcmp(name, known[i].name) == 0)
             return (known[i].targets & target) != 0 ? NULL : known[i].otherwise;
-    return "is unknown; use url, sha256, include, endpoint, region or version";
+    return "is unknown; use url, sha256, include, exclude, endpoint, region or version";
 }
 
 static void check_attributes(struct model_checker *checker, json_t *attributes,

@@ -7,6 +7,7 @@
 #include "connection.h"
 #include "http1/request.h"
 #include "http1/response.h"
+#include "os/clock.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 
@@ -29,9 +30,8 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
     http1_request_begin(&text, request->method != NULL ? request->method : method, authority,
                         "%s%s%s", is_forwarded ? "http://" : "", is_forwarded ? authority : "",
                         request->url->target);
-    buf_printf(&text,
-               "User-Agent: shoal/" SHOAL_VERSION
-               "\r\nAccept-Encoding: identity\r\nConnection: close\r\n%s%s",
+    buf_printf(&text, "User-Agent: shoal/" SHOAL_VERSION "\r\nAccept-Encoding: identity\r\n%s%s%s",
+               request->keeps_alive ? "" : "Connection: close\r\n",
                exchange->conn.proxy_authorization,
                request->headers != NULL ? request->headers : "");
     if (request->form != NULL) {
@@ -98,6 +98,19 @@ int http_begin(const struct http_request *request, struct http_exchange **ret_ex
     }
     *ret_exchange = exchange;
     return 0;
+}
+
+bool http_again(struct http_exchange *exchange, const struct http_request *request)
+{
+    struct error ignored = ERROR_INIT;
+    if (exchange == NULL || !exchange->response.complete || !exchange->response.keep_alive ||
+        exchange->response.failed)
+        return false;
+    http1_response_clear(&exchange->response);
+    exchange->conn.wait_limits.cancelled = request->cancelled;
+    exchange->conn.opened_ms = monotonic_ms();
+    exchange->conn.transferred_bytes = 0;
+    return send_request(exchange, request, &ignored) == 0 && read_head(exchange, &ignored) == 0;
 }
 
 int http_status(const struct http_exchange *exchange)

@@ -1,188 +1,19 @@
-/* Lists a source, and then copies one file after the other into the archive. */
+/* The downloader: lists a source, and then serves each lane on a thread. */
 #include "source/download.h"
 
-#include <inttypes.h>
-#include <openssl/evp.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/memory.h"
 #include "base/percent.h"
 #include "model/encoding/json_field.h"
+#include "os/thread.h"
 #include "source_internal.h"
-#include "tar/writer.h"
-
-#define MD5_CHARS 32
-/* An attempt that gets this far does not count toward the limit of retries. */
-#define PROGRESS_BYTES_MIN (1 << 20)
-
-/* ---- One file */
-
-struct file_copy {
-    const struct source *source;
-    struct tar_writer *writer;
-    const char *path, *algorithm;
-    char checksum[65]; /* "" if there is none. */
-    char etag[200];    /* Of the first response. */
-    int64_t size_bytes, done_bytes;
-    bool is_first, has_begun;
-    EVP_MD_CTX *hash;
-};
-
-static const char *header_of(const struct http_exchange *exchange, const char *name)
-{
-    const char *value = http_header(exchange, name, 0);
-    return value != NULL ? value : "";
-}
-
-/* S3's ETag is the MD5 of an object, unless it was uploaded in parts, in which case it is longer,
- * or is encrypted with a KMS key. */
-static void use_etag(struct file_copy *copy, const struct http_exchange *exchange)
-{
-    if (copy->checksum[0] != '\0' || strlen(copy->etag) != MD5_CHARS + 2 ||
-        strspn(copy->etag + 1, "0123456789abcdef") != MD5_CHARS ||
-        string_has_prefix(header_of(exchange, "x-amz-server-side-encryption"), "aws:"))
-        return;
-    copy->algorithm = SOURCE_MD5;
-    memcpy(copy->checksum, copy->etag + 1, MD5_CHARS);
-}
-
-/* Handles the first response: writes the file's header, and starts its hash. */
-static int begin_file(struct file_copy *copy, const struct http_exchange *exchange,
-                      struct error *error)
-{
-    const struct source *source = copy->source;
-    const char *length = header_of(exchange, "content-length");
-    buf_auto_t text = BUF_INIT;
-    if (copy->size_bytes < 0 && length[0] != '\0')
-        copy->size_bytes = strtoll(length, NULL, 10);
-    if (copy->size_bytes < 0 || copy->size_bytes > (int64_t)SOURCE_BYTES_MAX)
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "the server must send a Content-Length, of at most %u TiB",
-                         (unsigned int)(SOURCE_BYTES_MAX >> 40));
-    (void)snprintf(copy->etag, sizeof(copy->etag), "%s", header_of(exchange, "etag"));
-    if (source->has_md5_etags)
-        use_etag(copy, exchange);
-    if (copy->is_first)
-        source->options->on_size(source->is_single ? (uint64_t)copy->size_bytes
-                                                   : source->size_bytes);
-    ASSERT(EVP_DigestInit_ex(copy->hash, EVP_get_digestbyname(copy->algorithm), NULL) == 1);
-    buf_printf(&text, "blob %" PRId64, copy->size_bytes);
-    if (strcmp(copy->algorithm, SOURCE_GIT_BLOB) == 0)
-        (void)EVP_DigestUpdate(copy->hash, buf_text(&text), text.size_bytes + 1);
-    buf_clear(&text);
-    buf_printf(&text, "%s/%s", source->options->directory, copy->path);
-    const struct tar_member member = {.type = TAR_FILE,
-                                      .path = buf_text(&text),
-                                      .mode = 0644,
-                                      .size_bytes = (uint64_t)copy->size_bytes};
-    copy->has_begun = true;
-    return tar_writer_begin(copy->writer, &member, error);
-}
-
-/* Without a checksum, only a strong ETag shows that both parts are of the same file. */
-static int check_resumption(const struct file_copy *copy, const struct http_exchange *exchange,
-                            struct error *error)
-{
-    char range[48];
-    (void)snprintf(range, sizeof(range), "bytes %" PRId64 "-", copy->done_bytes);
-    if (copy->done_bytes > 0 && !string_has_prefix(header_of(exchange, "content-range"), range))
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "the download was interrupted, and the server cannot resume it");
-    if (copy->checksum[0] == '\0' &&
-        (copy->etag[0] != '"' || strcmp(copy->etag, header_of(exchange, "etag")) != 0))
-        return error_set(error, ERROR_CORRUPT,
-                         "the download was interrupted, and the file may have changed since");
-    return 0;
-}
-
-static int copy_body(struct file_copy *copy, struct http_exchange *exchange, struct error *error)
-{
-    struct bytes piece;
-    while (http_read(exchange, &piece, error) == 0) {
-        if (piece.size_bytes == 0 && copy->done_bytes == copy->size_bytes)
-            return 0;
-        if (piece.size_bytes == 0 ||
-            (int64_t)piece.size_bytes > copy->size_bytes - copy->done_bytes)
-            return error_set(error, ERROR_CORRUPT, "the size is not the expected %" PRId64 " bytes",
-                             copy->size_bytes);
-        if (copy->checksum[0] != '\0')
-            (void)EVP_DigestUpdate(copy->hash, piece.data, piece.size_bytes);
-        if (tar_writer_write(copy->writer, piece.data, piece.size_bytes, error) < 0)
-            return -1;
-        copy->done_bytes += (int64_t)piece.size_bytes;
-    }
-    return -1;
-}
-
-static int verify(const struct file_copy *copy, struct error *error)
-{
-    uint8_t hash[EVP_MAX_MD_SIZE];
-    char actual[2 * EVP_MAX_MD_SIZE + 1];
-    unsigned int size_bytes = 0;
-    ASSERT(EVP_DigestFinal_ex(copy->hash, hash, &size_bytes) == 1);
-    hex_encode(hash, size_bytes, actual);
-    return copy->checksum[0] == '\0' || strcmp(actual, copy->checksum) == 0
-               ? 0
-               : error_set(error, ERROR_CORRUPT, "the %s checksum is %s, not %s", copy->algorithm,
-                           actual, copy->checksum);
-}
-
-static int copy_file(struct file_copy *copy, struct error *error)
-{
-    buf_auto_t url = BUF_INIT;
-    unsigned int failures_count = 0;
-    int result = 0;
-    buf_append_text(&url, buf_text(&copy->source->base));
-    if (!copy->source->is_single)
-        percent_escape_except(&url, bytes_of_string(copy->path), "/");
-    do {
-        struct http_exchange *exchange = NULL;
-        const int64_t before_bytes = copy->done_bytes;
-        result = source_get(copy->source, buf_text(&url), (uint64_t)before_bytes, &exchange, error);
-        if (result == 0)
-            result = copy->has_begun ? check_resumption(copy, exchange, error)
-                                     : begin_file(copy, exchange, error);
-        if (result == 0)
-            result = copy_body(copy, exchange, error);
-        http_end(exchange);
-        if (copy->done_bytes - before_bytes >= PROGRESS_BYTES_MIN)
-            failures_count = 0;
-    } while (result < 0 && source_retries(error, &failures_count));
-    return result < 0 ? -1 : verify(copy, error);
-}
-
-/* ---- The source */
-
-static int copy_files(const struct source *source, struct tar_writer *writer, struct error *error)
-{
-    const struct tar_member root = {
-        .type = TAR_DIRECTORY, .path = source->options->directory, .mode = 0755};
-    size_t count = 0;
-    if (tar_writer_begin(writer, &root, error) < 0)
-        return -1;
-    JSON_OBJECT_FOREACH (path, file, source->files) {
-        struct file_copy copy = {.source = source,
-                                 .writer = writer,
-                                 .path = path,
-                                 .algorithm = field_text(file, "algorithm"),
-                                 .size_bytes = field_number(file, "size", -1),
-                                 .is_first = count++ == 0,
-                                 .hash = EVP_MD_CTX_new()};
-        (void)snprintf(copy.checksum, sizeof(copy.checksum), "%s", field_text(file, "checksum"));
-        int result = copy_file(&copy, error);
-        EVP_MD_CTX_free(copy.hash);
-        if (result < 0)
-            return source->is_single ? -1 : error_prefix(error, "%.200s", path);
-    }
-    return tar_writer_finish(writer, error);
-}
 
 static void add_authorization(const struct source *source, const struct http_url *url,
                               struct buf *headers)
@@ -235,21 +66,77 @@ static int read_secret(struct source *source, struct error *error)
     return http_tls_new(&tls, &source->tls, error);
 }
 
-int source_download(const struct source_options *options, struct error *error)
+static void send_error(const struct source_lane *lane, const struct error *error)
 {
-    int out_fd = options->out_fd;
-    struct source source = {.options = options, .secret = json_object(), .files = json_object()};
-    struct tar_writer *writer = tar_writer_new(tar_sink_fd, &out_fd);
-    bool is_done = read_secret(&source, error) == 0 && list_files(&source, error) == 0 &&
-                   source_check_files(&source, error) == 0 &&
-                   copy_files(&source, writer, error) == 0;
-    tar_writer_free(writer);
-    http_tls_free(source.tls);
-    buf_fini(&source.base);
-    json_decref(source.files);
-    json_decref(source.secret);
-    /* The message can quote the server, and is shown in terminals. */
-    for (char *c = error->message; !is_done && *c != '\0'; c++)
-        *c = *c >= ' ' && *c <= '~' ? *c : '?';
-    return is_done ? 0 : -1;
+    const bool is_transient = error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT;
+    (void)channel_send(lane->fd, is_transient ? CHANNEL_UNAVAILABLE : CHANNEL_FAILED,
+                       bytes_of_string(error->message), &ERROR_INIT);
+}
+
+static void *serve_lane(void *context)
+{
+    struct source_lane *lane = context;
+    struct channel_request request;
+    struct error error = ERROR_INIT;
+    while (read(lane->fd, &request, sizeof(request)) == sizeof(request) &&
+           request.index < lane->source->count)
+        if (source_send_file(lane, &lane->source->files[request.index], request.offset_bytes,
+                             &error) < 0)
+            send_error(lane, &error);
+    return NULL;
+}
+
+static void serve_lanes(struct source *source)
+{
+    pthread_t threads[IMAGE_TREE_LANES];
+    struct error error = ERROR_INIT;
+    size_t count = 0;
+    for (size_t i = 0; i < IMAGE_TREE_LANES; i++)
+        if (thread_start(&threads[count], 0, serve_lane, &source->lanes[i], &error) == 0)
+            count++;
+        else
+            send_error(&source->lanes[i], &error);
+    for (size_t i = 0; i < count; i++)
+        ASSERT(pthread_join(threads[i], NULL) == 0);
+}
+
+static void free_source(struct source *source)
+{
+    for (size_t i = 0; i < IMAGE_TREE_LANES; i++) {
+        for (size_t j = 0; j < SOURCE_SERVERS_MAX; j++)
+            http_end(source->lanes[i].servers[j].exchange);
+        (void)close(source->lanes[i].fd);
+    }
+    for (size_t i = 0; i < source->count; i++)
+        mem_free(source->files[i].path);
+    mem_free(source->files);
+    http_tls_free(source->tls);
+    buf_fini(&source->base);
+    json_decref(source->includes);
+    json_decref(source->excludes);
+    json_decref(source->secret);
+    mem_free(source);
+}
+
+int source_serve(const struct source_options *options, struct error *error)
+{
+    int fds[IMAGE_TREE_LANES];
+    if (channel_accept(options->client_fd, fds, error) < 0)
+        return -1;
+    struct source *source = MEM_NEW(struct source);
+    source->options = options;
+    source->secret = json_object();
+    source->includes = source_parse_patterns(field_text(options->attributes, "include"));
+    source->excludes = source_parse_patterns(field_text(options->attributes, "exclude"));
+    for (size_t i = 0; i < IMAGE_TREE_LANES; i++) {
+        source->lanes[i].source = source;
+        source->lanes[i].fd = fds[i];
+    }
+    if (read_secret(source, error) == 0 && list_files(source, error) == 0 &&
+        source_send_listing(source, error) == 0)
+        serve_lanes(source);
+    else
+        send_error(source->lanes, error);
+    free_source(source);
+    return 0;
 }

@@ -1,6 +1,7 @@
 /* hf://[datasets/]OWNER/NAME[@REVISION] is a repository of the Hugging Face Hub. Like
  * huggingface_hub's snapshot_download(), this resolves the revision to a commit, and lists and
  * reads only that commit. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/ascii.h"
@@ -26,7 +27,7 @@ static bool is_commit(const char *text)
 }
 
 /* `api` is the URL of the repository in the Hub's API. */
-static int resolve_revision(const struct source *source, const char *api, const char *revision,
+static int resolve_revision(struct source *source, const char *api, const char *revision,
                             char ret_commit[static COMMIT_CHARS + 1], struct error *error)
 {
     buf_auto_t url = BUF_INIT, page = BUF_INIT;
@@ -52,13 +53,14 @@ static int add_entries(struct source *source, const struct buf *page, struct err
     JSON_ARRAY_FOREACH (entry, entries) {
         const bool is_large = json_is_object(json_object_get(entry, "lfs"));
         const char *checksum = field_text(entry, is_large ? "lfs.oid" : "oid");
-        const int64_t size_bytes = field_number(entry, "size", -1);
+        struct source_file file = {.size_bytes = field_number(entry, "size", -1)};
         if (strcmp(field_text(entry, "type"), "directory") == 0)
             continue;
-        if (size_bytes < 0 || checksum[0] == '\0' || strlen(checksum) > 64)
+        if (strlen(checksum) != (is_large ? 64 : COMMIT_CHARS))
             return error_set(error, ERROR_CORRUPT, "a file has no valid size or checksum");
-        if (source_add_file(source, field_text(entry, "path"), size_bytes,
-                            is_large ? SOURCE_SHA256 : SOURCE_GIT_BLOB, checksum, error) < 0)
+        (void)snprintf(file.checksum, sizeof(file.checksum), "%s:%.64s",
+                       is_large ? "sha256" : "git", checksum);
+        if (source_add_file(source, field_text(entry, "path"), &file, error) < 0)
             return -1;
     }
     return 0;

@@ -1,91 +1,119 @@
-/* Collects the files of a source. Their names and sizes come from the server. */
+/* Selects the files of a source, and lists them for the client, which checks their names. */
 #include <fnmatch.h>
-#include <limits.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/utf8.h"
+#include "base/memory.h"
+#include "image/digest.h"
 #include "model/encoding/json_field.h"
+#include "os/clock.h"
 #include "source_internal.h"
 
-#define PATH_BYTES_MAX 1024 /* S3's limit. */
+/* ---- Patterns */
 
-/* The patterns work like huggingface_hub's allow_patterns: "*" also matches a slash, and a trailing
- * slash selects a directory. */
-static bool is_included(const char *patterns, const char *path)
+json_t *source_parse_patterns(const char *list)
 {
-    if (patterns[0] == '\0')
-        return true;
-    while (*(patterns += strspn(patterns, ", ")) != '\0') {
-        buf_auto_t pattern = BUF_INIT;
-        const size_t length = strcspn(patterns, ",");
-        buf_printf(&pattern, "%.*s%s", (int)length, patterns,
-                   patterns[length - 1] == '/' ? "*" : "");
-        if (fnmatch(buf_text(&pattern), path, FNM_NOESCAPE) == 0)
-            return true;
-        patterns += length;
-    }
-    return false;
+    json_t *patterns = json_object();
+    for (; *(list += strspn(list, ", ")) != '\0'; list += strcspn(list, ","))
+        (void)json_object_setn_new(patterns, list, strcspn(list, ","), json_false());
+    return patterns;
 }
 
-/* In an image layer, a name that starts with ".wh." would delete a file instead of adding one. */
-static bool is_usable(const char *path)
+/* As in huggingface_hub, "*" also matches a slash, and a trailing slash selects a directory. */
+static bool match_patterns(json_t *patterns, const char *path)
 {
-    const struct bytes text = bytes_of_string(path);
-    if (text.size_bytes > PATH_BYTES_MAX || utf8_valid_bytes(text) != text.size_bytes)
-        return false;
-    for (size_t i = 0; i < text.size_bytes; i++)
-        if (text.data[i] < ' ' || text.data[i] == 0x7f)
-            return false;
-    for (const char *name = path;; name += strcspn(name, "/") + 1) {
-        const size_t length = strcspn(name, "/");
-        if ((length <= 2 && strspn(name, ".") == length) || length > NAME_MAX ||
-            string_has_prefix(name, ".wh."))
-            return false;
-        if (name[length] == '\0')
-            return true;
+    bool matches = false;
+    JSON_OBJECT_FOREACH (pattern, has_matched, patterns) {
+        buf_auto_t full = BUF_INIT;
+        buf_printf(&full, "%s%s", pattern, pattern[strlen(pattern) - 1] == '/' ? "*" : "");
+        if (fnmatch(buf_text(&full), path, FNM_NOESCAPE) == 0) {
+            (void)json_object_set_new(patterns, pattern, json_true());
+            matches = true;
+        }
     }
+    return matches;
 }
 
-int source_add_file(struct source *source, const char *path, int64_t size_bytes,
-                    const char *algorithm, const char *checksum, struct error *error)
+static int check_patterns(json_t *patterns, const char *attribute, struct error *error)
 {
-    if (!is_included(field_text(source->options->attributes, "include"), path))
+    JSON_OBJECT_FOREACH (pattern, has_matched, patterns)
+        if (!json_is_true(has_matched))
+            return error_set(error, ERROR_NOT_FOUND, "no file matches \"%.200s\" in `%s`", pattern,
+                             attribute);
+    return 0;
+}
+
+/* ---- Files */
+
+int source_add_file(struct source *source, const char *path, const struct source_file *file,
+                    struct error *error)
+{
+    const bool is_included =
+        json_object_size(source->includes) == 0 || match_patterns(source->includes, path);
+    if (match_patterns(source->excludes, path) || !is_included)
         return 0;
-    if (!is_usable(path) || json_object_get(source->files, path) != NULL)
-        return error_set(error, ERROR_CORRUPT, "the file name \"%.200s\" is unsafe or repeated",
-                         path);
-    if (json_object_size(source->files) == SOURCE_FILES_MAX ||
-        size_bytes > (int64_t)(SOURCE_BYTES_MAX - source->size_bytes))
-        return error_set(error, ERROR_LIMIT, "a source is limited to %d files and %u TiB",
-                         SOURCE_FILES_MAX, (unsigned int)(SOURCE_BYTES_MAX >> 40));
-    source->size_bytes += size_bytes > 0 ? (uint64_t)size_bytes : 0;
-    (void)json_object_set_new(source->files, path,
-                              json_pack("{s:I, s:s, s:s}", "size", (json_int_t)size_bytes,
-                                        "algorithm", algorithm, "checksum", checksum));
+    if (source->count == IMAGE_TREE_FILES_MAX)
+        return error_set(error, ERROR_LIMIT, "a source is limited to %d files",
+                         IMAGE_TREE_FILES_MAX);
+    MEM_GROW(source->files, source->count, source->capacity);
+    source->files[source->count] = *file;
+    source->files[source->count++].path = mem_strdup(path);
     return 0;
 }
 
 int source_add_only_file(struct source *source, const char *path, struct error *error)
 {
     const char *slash = strrchr(path, '/');
+    const char *sha256 = field_text(source->options->attributes, "sha256");
+    struct source_file file = {.size_bytes = -1};
     source->is_single = true;
     if (slash == NULL || slash[1] == '\0')
         return error_set(error, ERROR_INVALID, "the URL must end with the name of a file");
-    return source_add_file(source, slash + 1, -1, SOURCE_SHA256,
-                           field_text(source->options->attributes, "sha256"), error);
+    if (sha256[0] != '\0')
+        (void)snprintf(file.checksum, sizeof(file.checksum), "sha256:%.64s", sha256);
+    return source_probe_file(source, &file, error) < 0
+               ? -1
+               : source_add_file(source, slash + 1, &file, error);
 }
 
-int source_check_files(const struct source *source, struct error *error)
+/* An ETag is unique only for its URL. Only one from a bucket's listing is trusted to change with
+ * the contents, so for others, a new `version` downloads the file again. Without an ETag, the tag
+ * is new each time. */
+static int append_tag(struct source *source, struct source_file *file, struct buf *entry,
+                      struct error *error)
 {
-    JSON_OBJECT_FOREACH (path, file, source->files)
-        for (const char *slash = path; (slash = strchr(slash + 1, '/')) != NULL;)
-            if (json_object_getn(source->files, path, (size_t)(slash - path)) != NULL)
-                return error_set(error, ERROR_CORRUPT, "\"%.*s\" is both a file and a directory",
-                                 (int)(slash - path), path);
-    return json_object_size(source->files) > 0
-               ? 0
-               : error_set(error, ERROR_NOT_FOUND, "no file matches the URL and `include`");
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    buf_auto_t text = BUF_INIT;
+    source_file_url(source, file, &text);
+    if (source->is_single || file->etag[0] == '\0')
+        buf_printf(&text, "\n%s", field_text(source->options->attributes, "version"));
+    if (!source->is_single && file->etag[0] == '\0' && source_probe_file(source, file, error) < 0)
+        return error_prefix(error, "%.200s", file->path);
+    buf_printf(&text, "\n%s\n%" PRIu64, file->etag,
+               file->etag[0] == '\0' ? clock_ns(CLOCK_REALTIME) : 0);
+    digest_of(text.data, text.size_bytes, digest);
+    buf_printf(entry, "tag:%s", digest_hex(digest));
+    return 0;
+}
+
+int source_send_listing(struct source *source, struct error *error)
+{
+    if (check_patterns(source->includes, "include", error) < 0 ||
+        check_patterns(source->excludes, "exclude", error) < 0)
+        return -1;
+    if (source->count == 0)
+        return error_set(error, ERROR_NOT_FOUND, "no file matches the URL and the patterns");
+    for (struct source_file *file = source->files; file < source->files + source->count; file++) {
+        buf_auto_t entry = BUF_INIT;
+        if (file->checksum[0] == '\0' && append_tag(source, file, &entry, error) < 0)
+            return -1;
+        buf_printf(&entry, "%s %" PRId64 " %s", file->checksum, file->size_bytes, file->path);
+        buf_append_byte(&entry, '\0');
+        if (channel_send(source->lanes[0].fd, CHANNEL_DATA, bytes_of_buf(&entry), error) < 0)
+            return -1;
+    }
+    return channel_send(source->lanes[0].fd, CHANNEL_END, bytes_of_string(""), error);
 }

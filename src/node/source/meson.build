@@ -1,11 +1,13 @@
 source_inc = include_directories('include')
 source_lib = static_library('source', files(
+    'channel.c',
     'download.c',
+    'file.c',
     'hub.c',
     'listing.c',
     'request.c',
     's3.c',
   ),
   include_directories: source_inc, c_args: gnu_source,
-  dependencies: [base_dep, http_dep, model_dep, repository_dep, tar_dep, crypto_dep, jansson_dep])
-source_dep = declare_dependency(link_with: source_lib, include_directories: source_inc, dependencies: [base_dep, jansson_dep])
+  dependencies: [base_dep, os_dep, http_dep, image_dep, model_dep, repository_dep, jansson_dep])
+source_dep = declare_dependency(link_with: source_lib, include_directories: source_inc, dependencies: [base_dep, image_dep, jansson_dep])

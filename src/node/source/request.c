@@ -1,11 +1,14 @@
-/* The HTTP requests of a download: credentials, redirects, errors and retries. */
-#include <inttypes.h>
+/* The HTTP requests of a download: credentials, redirects, errors, rate limits and retries. */
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "model/encoding/json_field.h"
+#include "os/clock.h"
 #include "repository/s3.h"
 #include "source_internal.h"
 
@@ -17,17 +20,79 @@
 #define BYTES_PER_MS_MIN 16
 #define ERROR_BYTES_MAX  ((size_t)16 << 10)
 #define PAGE_BYTES_MAX   ((size_t)8 << 20)
+/* For rate limits: the pause if the server names none, the longest one, and how many in a row. */
+#define PAUSE_DEFAULT_S 5
+#define PAUSE_S_MAX     3600
+#define PAUSES_MAX      30
+
+const char *source_header(const struct http_exchange *exchange, const char *name)
+{
+    const char *value = http_header(exchange, name, 0);
+    return value != NULL ? value : "";
+}
+
+/* ---- Rate limits */
+
+static int64_t parse_date_s(const char *text, int64_t otherwise_s)
+{
+    struct tm parts = {0};
+    return strptime(text, "%a, %d %b %Y %T GMT", &parts) != NULL ? timegm(&parts) : otherwise_s;
+}
+
+/* Returns the pause that the response asks for, or 0. Reads Retry-After (RFC 9110 10.2.3), and the
+ * Hub's `RateLimit: "NAME";r=REMAINING;t=SECONDS`, which also announces the last request. */
+static uint64_t requested_pause_s(const struct http_exchange *exchange)
+{
+    const char *after = source_header(exchange, "retry-after");
+    const char *limit = strstr(source_header(exchange, "ratelimit"), "r=0;");
+    const char *reset = limit != NULL ? strstr(limit, "t=") : NULL;
+    const int status = http_status(exchange);
+    int64_t pause_s = PAUSE_DEFAULT_S;
+    if (after[0] != '\0' && (status == 429 || status == 503))
+        pause_s = after[0] <= '9' ? strtoll(after, NULL, 10)
+                                  : parse_date_s(after, 0) -
+                                        parse_date_s(source_header(exchange, "date"), time(NULL));
+    else if (reset != NULL)
+        pause_s = strtoll(reset + strlen("t="), NULL, 10);
+    else if (status != 429)
+        return 0;
+    return pause_s < 1 ? 1 : min_u64((uint64_t)pause_s, PAUSE_S_MAX);
+}
+
+static void note_rate_limit(struct source_lane *lane, const struct http_exchange *exchange)
+{
+    const uint64_t pause_s = requested_pause_s(exchange), end_ms = monotonic_ms() + pause_s * 1000;
+    uint_fast64_t known_ms = 0;
+    lane->was_limited = pause_s > 0 && http_status(exchange) == 429;
+    while (pause_s > 0 && known_ms < end_ms &&
+           !atomic_compare_exchange_weak(&lane->source->resume_ms, &known_ms, end_ms))
+        continue;
+}
+
+static void await_rate_limit(const struct source_lane *lane)
+{
+    uint64_t now_ms = 0, end_ms = 0;
+    while ((now_ms = monotonic_ms()) < (end_ms = atomic_load(&lane->source->resume_ms))) {
+        const uint64_t pause_ms = end_ms - now_ms;
+        (void)channel_send(lane->fd, CHANNEL_PAUSE,
+                           (struct bytes){(const uint8_t *)&pause_ms, sizeof(pause_ms)},
+                           &ERROR_INIT);
+        (void)poll(NULL, 0, (int)pause_ms);
+    }
+}
+
+/* ---- Requests */
 
 /* Hugging Face explains an error in a header, and S3 in the body. */
-static int fail_with_response(struct http_exchange *exchange, struct error *error)
+static int fail_with_response(const struct http_exchange *exchange, const struct buf *body,
+                              struct error *error)
 {
     char text[200];
-    buf_auto_t body = BUF_INIT;
     const int status = http_status(exchange);
     const char *header = http_header(exchange, "x-error-message", 0);
     (void)snprintf(text, sizeof(text), "%s", header != NULL ? header : "");
-    if (header == NULL && http_read_all(exchange, ERROR_BYTES_MAX, &body, error) == 0)
-        s3_element_text(bytes_of_buf(&body), "Message", text, sizeof(text));
+    if (header == NULL)
+        s3_element_text(bytes_of_buf(body), "Message", text, sizeof(text));
     const bool is_transient = status >= 500 || status == 408 || status == 429;
     return error_set(error, is_transient ? ERROR_UNAVAILABLE : ERROR_DENIED,
                      "the server responded with status %d%s%s%s", status,
@@ -45,8 +110,11 @@ static int redirect(struct http_exchange *exchange, struct http_url *url, struct
 {
     const struct http_url base = *url;
     const char *location = http_header(exchange, "location", 0);
+    buf_auto_t body = BUF_INIT;
+    /* The connection can be reused only after the body. */
+    (void)http_read_all(exchange, ERROR_BYTES_MAX, &body, error);
     if (!is_redirect(http_status(exchange)) || location == NULL)
-        return fail_with_response(exchange, error);
+        return fail_with_response(exchange, &body, error);
     if (http_url_resolve(&base, location, url, error) < 0)
         return error_prefix(error, "invalid redirect");
     return base.tls && !url->tls
@@ -54,49 +122,77 @@ static int redirect(struct http_exchange *exchange, struct http_url *url, struct
                : 0;
 }
 
-int source_get(const struct source *source, const char *url, uint64_t offset_bytes,
+/* Uses the lane's connection to the server, if that still works. Returns NULL after a failure. */
+static struct http_exchange *exchange_with(struct source_lane *lane,
+                                           const struct http_request *request, struct error *error)
+{
+    size_t i = 0;
+    while (i < SOURCE_SERVERS_MAX && !http_url_same_origin(&lane->servers[i].url, request->url))
+        i++;
+    if (i == SOURCE_SERVERS_MAX)
+        i = lane->servers_count++ % SOURCE_SERVERS_MAX;
+    else if (http_again(lane->servers[i].exchange, request))
+        return lane->servers[i].exchange;
+    http_end(lane->servers[i].exchange);
+    lane->servers[i].exchange = NULL;
+    lane->servers[i].url = *request->url;
+    (void)http_begin(request, &lane->servers[i].exchange, error);
+    return lane->servers[i].exchange;
+}
+
+int source_get(struct source_lane *lane, const char *url, const char *range,
                struct http_exchange **ret_exchange, struct error *error)
 {
+    const struct source *source = lane->source;
     struct http_url at;
     bool is_trusted = true;
     if (http_url_parse(url, &at, error) < 0)
         return -1;
+    lane->was_limited = false;
+    await_rate_limit(lane);
     for (int i = 0; i <= REDIRECTS_MAX; i++) {
         buf_auto_t headers = BUF_INIT;
-        struct http_exchange *exchange = NULL;
         /* Another server must neither get the credentials nor choose what they are used for. */
         is_trusted = is_trusted && http_url_same_origin(&at, &source->origin);
         if (is_trusted)
             source->authorize(source, &at, &headers);
-        if (offset_bytes > 0)
-            buf_printf(&headers, "Range: bytes=%" PRIu64 "-\r\n", offset_bytes);
+        if (range != NULL)
+            buf_printf(&headers, "Range: bytes=%s\r\n", range);
         const struct http_request request = {.url = &at,
                                              .headers = buf_text(&headers),
                                              .tls = source->tls,
+                                             .keeps_alive = true,
                                              .scopes = source->options->scopes,
                                              .bytes_per_ms_min = BYTES_PER_MS_MIN};
-        if (http_begin(&request, &exchange, error) < 0)
+        struct http_exchange *exchange = exchange_with(lane, &request, error);
+        if (exchange == NULL)
             return -1;
-        if (http_status(exchange) == 200 || (offset_bytes > 0 && http_status(exchange) == 206)) {
+        const int status = http_status(exchange);
+        note_rate_limit(lane, exchange);
+        if (status == 200 || (range != NULL && (status == 206 || status == 416))) {
             *ret_exchange = exchange;
             return 0;
         }
-        int result = redirect(exchange, &at, error);
-        http_end(exchange);
-        if (result < 0)
+        if (is_trusted)
+            (void)snprintf(lane->region, sizeof(lane->region), "%s",
+                           source_header(exchange, "x-amz-bucket-region"));
+        if (redirect(exchange, &at, error) < 0)
             return -1;
     }
     return error_set(error, ERROR_LIMIT, "more than %d redirects", REDIRECTS_MAX);
 }
 
-bool source_retries(const struct error *error, unsigned int *failures_count)
+bool source_retries(const struct source_lane *lane, const struct error *error,
+                    struct source_attempts *attempts)
 {
+    if (lane->was_limited)
+        return ++attempts->limited_count < PAUSES_MAX;
     /* A timeout counts as several attempts, because it takes so long. */
-    *failures_count += error->code == ERROR_TIMEOUT ? ATTEMPTS_MAX / 2 + 1 : 1;
+    attempts->failed_count += error->code == ERROR_TIMEOUT ? ATTEMPTS_MAX / 2 + 1 : 1;
     if ((error->code != ERROR_UNAVAILABLE && error->code != ERROR_TIMEOUT) ||
-        *failures_count >= ATTEMPTS_MAX)
+        attempts->failed_count >= ATTEMPTS_MAX)
         return false;
-    (void)poll(NULL, 0, BACKOFF_MS_MIN << (*failures_count - 1));
+    (void)poll(NULL, 0, BACKOFF_MS_MIN << (attempts->failed_count - 1));
     return true;
 }
 
@@ -111,21 +207,20 @@ static void read_next_link(const struct http_exchange *exchange, struct buf *nex
         buf_append(next, start + 1, strcspn(start + 1, ">"));
 }
 
-int source_read_page(const struct source *source, const char *url, struct buf *page,
-                     struct buf *next, struct error *error)
+int source_read_page(struct source *source, const char *url, struct buf *page, struct buf *next,
+                     struct error *error)
 {
-    unsigned int failures_count = 0;
+    struct source_attempts attempts = {0};
     int result = 0;
     do {
         struct http_exchange *exchange = NULL;
         buf_clear(page);
-        result = source_get(source, url, 0, &exchange, error);
+        result = source_get(source->lanes, url, NULL, &exchange, error);
         if (result == 0)
             result = http_read_all(exchange, PAGE_BYTES_MAX, page, error);
         if (result == 0 && next != NULL)
             read_next_link(exchange, next);
-        http_end(exchange);
-    } while (result < 0 && source_retries(error, &failures_count));
+    } while (result < 0 && source_retries(source->lanes, error, &attempts));
     return result;
 }
 
@@ -134,6 +229,7 @@ int source_set_endpoint(struct source *source, const char *otherwise, struct err
     const char *given = field_text(source->options->attributes, "endpoint");
     const char *endpoint = given[0] != '\0' ? given : otherwise;
     const size_t length = strlen(endpoint);
+    buf_clear(&source->base);
     buf_append(&source->base, endpoint, length - (endpoint[length - 1] == '/'));
     return http_url_parse(endpoint, &source->origin, error) < 0
                ? error_prefix(error, "invalid endpoint")

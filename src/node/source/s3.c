@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "base/percent.h"
 #include "model/encoding/json_field.h"
 #include "repository/s3.h"
@@ -10,17 +11,11 @@
 
 #define TOKEN_BYTES_MAX 2000
 
-static const char *region_of(const struct source *source)
-{
-    const char *region = field_text(source->options->attributes, "region");
-    return region[0] != '\0' ? region : "us-east-1";
-}
-
 static void sign(const struct source *source, const struct http_url *url, struct buf *headers)
 {
     char authority[HTTP_AUTHORITY_BYTES_MAX];
     const struct s3_credentials credentials = {
-        .region = region_of(source),
+        .region = source->region,
         .access_key_id = field_text(source->secret, "AWS_ACCESS_KEY_ID"),
         .secret_access_key = field_text(source->secret, "AWS_SECRET_ACCESS_KEY"),
         .session_token = field_text(source->secret, "AWS_SESSION_TOKEN")};
@@ -38,9 +33,11 @@ static int add_object(void *context, const struct storage_entry *entry, struct e
     /* Consoles create an empty object to show a directory. */
     if (entry->size_bytes == 0 && (length == 0 || entry->name[length - 1] == '/'))
         return 0;
-    return source_add_file(context, entry->name,
-                           entry->size_bytes < INT64_MAX ? (int64_t)entry->size_bytes : INT64_MAX,
-                           SOURCE_MD5, "", error);
+    char etag[SOURCE_ETAG_BYTES + 2];
+    struct source_file file = {.size_bytes = (int64_t)min_u64(entry->size_bytes, INT64_MAX)};
+    s3_element_text(entry->xml, "ETag", etag, sizeof(etag));
+    source_parse_etag(etag, file.etag);
+    return source_add_file(context, entry->name, &file, error);
 }
 
 static int list_objects(struct source *source, const char *prefix, struct error *error)
@@ -60,19 +57,20 @@ static int list_objects(struct source *source, const char *prefix, struct error 
     return error_set(error, ERROR_LIMIT, "the listing of the bucket does not end");
 }
 
-int source_list_s3(struct source *source, const char *location, struct error *error)
+static int list_in_region(struct source *source, const char *location, const char *region,
+                          struct error *error)
 {
     buf_auto_t endpoint = BUF_INIT;
-    const char *region = region_of(source);
     const size_t bucket_chars = strcspn(location, "/");
     const char *key = location + bucket_chars + (location[bucket_chars] == '/');
     const bool is_directory = key[0] == '\0' || key[strlen(key) - 1] == '/';
     percent_append(&endpoint, "https://s3.", region);
-    if (bucket_chars == 0 || endpoint.size_bytes != strlen("https://s3.") + strlen(region))
+    if (bucket_chars == 0 || strlen(region) >= sizeof(source->region) ||
+        endpoint.size_bytes != strlen("https://s3.") + strlen(region))
         return error_set(error, ERROR_INVALID, "the bucket or the region is not valid");
     buf_append_text(&endpoint, ".amazonaws.com");
     source->authorize = sign;
-    source->has_md5_etags = true;
+    memcpy(source->region, region, strlen(region) + 1);
     if (source_set_endpoint(source, buf_text(&endpoint), error) < 0)
         return -1;
     buf_append_byte(&source->base, '/');
@@ -83,4 +81,18 @@ int source_list_s3(struct source *source, const char *location, struct error *er
     buf_append_byte(&source->base, '/');
     percent_escape_except(&source->base, bytes_of_string(key), "/");
     return is_directory ? 0 : source_add_only_file(source, location, error);
+}
+
+/* S3 rejects a request for the wrong region, and names the right one. */
+int source_list_s3(struct source *source, const char *location, struct error *error)
+{
+    const char *given = field_text(source->options->attributes, "region");
+    const char *named = source->lanes[0].region;
+    if (list_in_region(source, location, given[0] != '\0' ? given : "us-east-1", error) == 0)
+        return 0;
+    if (source->count > 0 || named[0] == '\0' || strcmp(named, source->region) == 0)
+        return -1;
+    return list_in_region(source, location, named, error) < 0
+               ? error_prefix(error, "region %s", source->region)
+               : 0;
 }

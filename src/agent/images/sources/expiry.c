@@ -2,15 +2,18 @@
 
 #include "agent_internal.h"
 #include "base/ascii.h"
+#include "base/minmax.h"
 #include "copies.h"
 #include "fetch_pod.h"
-#include "image/store.h"
+#include "image/tree.h"
 #include "images/images_internal.h"
 #include "images/prune.h"
 #include "images/pulls.h"
 
 /* A copy that is in use has its record rewritten this often. */
 #define TOUCH_MS 3600000
+/* How long an interrupted download can be resumed. */
+#define PARTIAL_KEPT_S 86400
 
 static bool find_copy(struct agent *agent, const char *image, struct image_known *ret_known)
 {
@@ -52,6 +55,25 @@ static bool has_record(const struct agent *agent, const char *image)
     return core_object(agent->core, model_source_copy_key(name, agent->identity.id, key), &object);
 }
 
+static void add_stale_downloads(struct agent *agent, struct image_strings *garbage)
+{
+    struct image_strings idle = {.items = NULL};
+    char name[MODEL_SOURCE_NAME_BYTES];
+    image_tree_list_partial(agent->image_store,
+                            max_u64(agent_now().wall_ms / 1000, PARTIAL_KEPT_S) - PARTIAL_KEPT_S,
+                            garbage);
+    image_tree_list_partial(agent->image_store, UINT64_MAX, &idle);
+    for (size_t i = 0; i < idle.count; i++) {
+        if (!string_has_prefix(idle.items[i], SOURCE_IMAGE_PREFIX))
+            continue;
+        source_copy_name(idle.items[i], name);
+        if (core_source_is_orphaned(agent->core, name) &&
+            !image_strings_contain(garbage, idle.items[i]))
+            image_strings_add(garbage, idle.items[i]);
+    }
+    image_strings_fini(&idle);
+}
+
 void source_expiry_run(struct agent *agent)
 {
     struct image_list list;
@@ -60,6 +82,7 @@ void source_expiry_run(struct agent *agent)
         return;
     core_each_source_copy(agent->core, review_record, agent);
     (void)json_object_clear(agent->images->used_sources);
+    add_stale_downloads(agent, &garbage);
     image_store_list(agent->image_store, &list);
     for (size_t i = 0; i < list.count; i++) {
         const struct image_summary *image = &list.items[i];

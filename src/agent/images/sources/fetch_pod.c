@@ -28,12 +28,12 @@
 #include "podspec/objects.h"
 #include "podspec/pod_table.h"
 #include "runtime/join.h"
+#include "source/download.h"
 #include "state/submit.h"
 
 #define LIMIT_CPU_MILLI    1000
 #define LIMIT_MEMORY_BYTES ((uint64_t)256 << 20)
 #define START_MS_MAX       120000
-#define READ_BYTES         ((size_t)128 << 10)
 #define RESPONSE_BYTES_MAX ((size_t)1 << 20)
 /* Leaves space in the builder's setup for the attributes. */
 #define SECRET_BYTES_MAX (BUILDER_MESSAGE_BYTES_MAX / 2)
@@ -52,7 +52,7 @@ struct fetch_pod {
 
 /* ---- The pod */
 
-/* Formats "NAMESPACE/NAME". The name is unique, because the record's temporary digest is. */
+/* Formats "NAMESPACE/NAME". The name is unique, because the record's `blob` is. */
 static void format_pod_key(const struct model_source_copy *copy, char key[static POD_KEY_BYTES])
 {
     (void)snprintf(key, POD_KEY_BYTES, "%.*s/fetch-%.10s", (int)strcspn(copy->name, "."),
@@ -249,7 +249,7 @@ static void join_pod(void *owner, void *context)
 static int await_builder(struct fetch_pod *pod, struct error *error)
 {
     int result = 0;
-    for (int waited_ms = 0; result == 0; waited_ms += FETCH_POD_POLL_MS) {
+    for (int waited_ms = 0; result == 0; waited_ms += IMAGE_TREE_POLL_MS) {
         jobs_call(pod->agent->jobs, join_pod, pod);
         *error = pod->error;
         if (error->code != ERROR_NONE || pod->builder.pid != 0)
@@ -257,44 +257,26 @@ static int await_builder(struct fetch_pod *pod, struct error *error)
         if (waited_ms >= START_MS_MAX)
             return error_set(error, ERROR_TIMEOUT, "pod %s has not started in %d s; see its events",
                              pod->key, START_MS_MAX / 1000);
-        (void)poll(NULL, 0, FETCH_POD_POLL_MS);
-        result = pod->request->on_data(pod->request->context, (struct bytes){.data = NULL}, error);
+        (void)poll(NULL, 0, IMAGE_TREE_POLL_MS);
+        result = pod->request->poll(pod->request->context, error);
     }
     return result;
 }
 
-/* Handles a message. Sets `*is_done` if the builder has verified the whole layer. */
-static int hear_builder(const struct fetch_pod *pod, bool *is_done, struct error *error)
+/* A builder that cannot start the download sends the reason before it exits. */
+static int use_builder(const struct fetch_pod *pod, struct error *error)
 {
-    json_auto_t *message = builder_receive(pod->builder.control_fd, error);
-    if (message == NULL && error->errnum == EPIPE)
-        return error_set(error, ERROR_UNAVAILABLE, "the download in pod %s was killed", pod->key);
-    if (json_object_get(message, "size") != NULL)
-        pod->request->on_size(pod->request->context, (uint64_t)field_number(message, "size", 0));
-    *is_done = field_true(message, "done");
-    return message != NULL ? 0 : -1;
-}
-
-static int relay_layer(const struct fetch_pod *pod, struct error *error)
-{
-    MEM_AUTO uint8_t *data = mem_alloc(READ_BYTES, 1);
-    struct pollfd polled[] = {{.fd = pod->builder.control_fd, .events = POLLIN},
-                              {.fd = pod->stream_fd, .events = POLLIN}};
-    int result = 0;
-    while (result == 0 && (polled[0].fd >= 0 || polled[1].fd >= 0)) {
-        bool is_done = false;
-        const bool is_ready = poll(polled, 2, FETCH_POD_POLL_MS) > 0;
-        if (is_ready && polled[0].revents != 0 && hear_builder(pod, &is_done, error) < 0)
-            return -1;
-        const bool has_data = is_ready && polled[1].revents != 0;
-        const ssize_t size = has_data ? read(pod->stream_fd, data, READ_BYTES) : 0;
-        if (size < 0)
-            return error_set_errno(error, errno, "cannot read the download");
-        polled[0].fd = is_done ? -1 : polled[0].fd;
-        polled[1].fd = has_data && size == 0 ? -1 : polled[1].fd;
-        result =
-            pod->request->on_data(pod->request->context, (struct bytes){data, (size_t)size}, error);
-    }
+    struct source_client client = {.count = 0};
+    struct pollfd control = {.fd = pod->builder.control_fd, .events = POLLIN};
+    struct error reason = ERROR_INIT;
+    int result = source_client_open(&client, pod->stream_fd, error);
+    if (result == 0)
+        result = pod->request->download(pod->request->context, &client, error);
+    if (result < 0 && error->errnum == EPIPE && poll(&control, 1, 0) > 0)
+        json_decref(builder_receive(control.fd, &reason));
+    if (reason.code != ERROR_NONE && reason.errnum != EPIPE)
+        *error = reason;
+    source_client_close(&client);
     return result;
 }
 
@@ -321,7 +303,7 @@ int fetch_pod_run(struct agent *agent, const struct fetch_pod_request *request, 
     if (result == 0)
         result = await_builder(&pod, error);
     if (result == 0)
-        result = relay_layer(&pod, error);
+        result = use_builder(&pod, error);
     if (pod.builder.pid != 0) {
         (void)pidfd_send_signal(pod.builder.pidfd, SIGKILL, NULL, 0);
         while (waitpid(pod.builder.pid, NULL, 0) < 0 && errno == EINTR)

@@ -6,21 +6,18 @@
 #include "model/object/source_copy.h"
 
 struct agent;
-
-/* The callbacks are called at least this often. */
-#define FETCH_POD_POLL_MS 200
+struct source_client;
 
 struct fetch_pod_request {
     const struct model_source_copy *copy; /* This node's record, which names the pod. */
     const char *description;
     void *context;
-    void (*on_size)(void *context, uint64_t size_bytes);
-    /* Takes the next part of the layer, which may be empty. Returns 0 to continue. */
-    int (*on_data)(void *context, struct bytes data, struct error *error);
+    /* Called every IMAGE_TREE_POLL_MS while the pod starts. A failure stops it. */
+    int (*poll)(void *context, struct error *error);
+    int (*download)(void *context, struct source_client *client, struct error *error);
 };
 
-/* Creates the pod, downloads the layer and deletes the pod. Returns 0 if the layer is complete and
- * verified, the result of `on_data` if that has stopped it, or -1. Call it from a job's thread. */
+/* Creates the pod, calls `download` and deletes the pod. Call it from a job's thread. */
 int fetch_pod_run(struct agent *agent, const struct fetch_pod_request *request,
                   struct error *error);
 

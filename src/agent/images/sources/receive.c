@@ -1,49 +1,44 @@
 #include "receive.h"
 
-#include <inttypes.h>
 #include <poll.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/bytes.h"
 #include "base/minmax.h"
-#include "cluster/peer_request.h"
 #include "copies.h"
 #include "fetch_pod.h"
+#include "follow.h"
 #include "image/digest.h"
-#include "image/stream.h"
+#include "image/repair.h"
+#include "os/clock.h"
 #include "os/space.h"
+#include "source/download.h"
 
 /* Nodes that join the queue together learn of each other within this time. If they do not, the
  * second download stops as soon as they do. */
 #define SETTLE_MS 500
 /* A node whose download has failed joins later than the others, so that another one tries. */
-#define YIELD_MS    3000
-#define PLAN_MS     FETCH_POD_POLL_MS
-#define HEAD_MS_MAX 5000
-/* After this much silence, the connection to a peer is opened again. */
-#define SILENCE_MS_MAX 10000
-/* The transfer fails if a peer cannot be reached, or sends none of its copy, for this long. */
-#define STALL_MS_MAX    30000
-#define LAYER_BYTES_MAX ((uint64_t)3 << 40) /* More than any download. */
-
-/* The result of a transfer that was stopped because the plan has changed. */
-#define REPLANNED 1
+#define YIELD_MS 3000
 
 struct reception {
     struct agent *agent;
-    const char *description;
+    const struct fetch_request *request;
     struct image_progress *progress;
     struct peers_progress *peer_progress;
     struct model_source_copy own;
     struct model_source_plan plan;
-    boot_ms_t planned_boot_ms, responded_boot_ms;
-    const struct image_sink *sink;
-    uint64_t have_bytes;
-    bool has_downloaded; /* This node has read the whole source. */
-    bool must_restart;
-    bool is_sources_fault; /* The other nodes would fail in the same way. */
+    bool avoids_holders;
+    /* The following belong to a round, which has one step of the plan and one listing. */
+    struct buf listing;
+    char listing_id[IMAGE_DIGEST_BYTES_MAX]; /* "" until the listing is complete. */
+    struct follower follower;
+    struct source_client *client; /* NULL unless this node is downloading. */
+    uint64_t planned_ms;
+    atomic_bool has_used_peers, has_lost_peer;
+    bool is_outdated; /* The plan has changed. */
 };
 
 /* ---- On the event loop */
@@ -54,6 +49,16 @@ static void plan_on_loop(void *owner, void *context)
     struct reception *reception = context;
     if (!agent->closing)
         core_source_plan(agent->core, &reception->own, &reception->plan);
+}
+
+static void find_holders_on_loop(void *owner, void *context)
+{
+    const struct agent *agent = owner;
+    struct reception *reception = context;
+    struct follower *follower = &reception->follower;
+    if (!agent->closing && !reception->own.avoids_peers && !reception->avoids_holders)
+        follower->holders_count = core_source_holders(agent->core, reception->own.name,
+                                                      follower->holders, FOLLOW_HOLDERS_MAX);
 }
 
 static void publish_on_loop(void *owner, void *context)
@@ -70,181 +75,200 @@ static void withdraw_on_loop(void *owner, void *context)
         source_copy_withdraw(agent, context);
 }
 
-/* ---- Receiving */
+/* ---- Watching the plan and the disk */
 
-static bool has_all(const struct reception *reception)
+static uint64_t remaining_source_bytes(const struct image_progress *progress)
 {
-    const struct model_source_copy *complete = &reception->plan.complete;
-    return complete->node != 0 && reception->have_bytes >= complete->size_bytes;
+    const uint64_t total_bytes = atomic_load(&progress->total_bytes);
+    return total_bytes - min_u64(total_bytes, atomic_load(&progress->done_bytes));
 }
 
-/* The store keeps both the blob and the unpacked files. */
 static int check_space(const struct reception *reception, struct error *error)
 {
     struct space disk;
-    const uint64_t total_bytes = atomic_load(&reception->progress->total_bytes);
-    const uint64_t rest_bytes =
-        total_bytes > reception->have_bytes ? total_bytes - reception->have_bytes : 0;
+    const uint64_t rest_bytes = remaining_source_bytes(reception->progress);
     if (space_of_path(reception->agent->options->data_dir, &disk) < 0 ||
-        (space_keeps_bytes(&disk, SPACE_COPIES, 2 * rest_bytes) &&
+        (space_keeps_bytes(&disk, SPACE_COPIES, rest_bytes) &&
          space_keeps_files(&disk, SPACE_COPIES)))
         return 0;
     return error_set(error, ERROR_NO_SPACE,
                      "node %s needs %llu MB more, beyond the reserve of its disk; `shoal "
                      "image prune` removes unused data",
-                     reception->agent->name, (unsigned long long)(2 * rest_bytes / 1000000));
+                     reception->agent->name, (unsigned long long)(rest_bytes / 1000000));
 }
 
-uint64_t source_missing_bytes(const struct agent *agent, uint64_t size_bytes)
+uint64_t source_missing_bytes(const struct agent *agent, const struct image_progress *progress)
 {
     struct space disk;
     if (space_of_path(agent->options->data_dir, &disk) < 0)
         return 0;
-    const uint64_t needed_bytes = 2 * min_u64(size_bytes, disk.total_bytes) +
-                                  space_level_bytes(disk.total_bytes, SPACE_COPIES);
+    const uint64_t needed_bytes =
+        remaining_source_bytes(progress) + space_level_bytes(disk.total_bytes, SPACE_COPIES);
     return needed_bytes > disk.free_bytes ? needed_bytes - disk.free_bytes : 0;
 }
 
-static int replan(struct reception *reception, struct error *error)
-{
-    const struct model_source_plan *plan = &reception->plan;
-    const enum model_source_step step = plan->step;
-    const uint64_t node = plan->upstream.node;
-    jobs_call(reception->agent->jobs, plan_on_loop, reception);
-    reception->planned_boot_ms = agent_now().boot_ms;
-    if (plan->size_bytes > 0)
-        atomic_store(&reception->progress->total_bytes, plan->size_bytes);
-    atomic_store(&reception->peer_progress->node, plan->upstream.node);
-    if (check_space(reception, error) < 0)
-        return -1;
-    if (plan->step == step && plan->upstream.node == node)
-        return 0;
-    reception->responded_boot_ms = reception->planned_boot_ms;
-    return REPLANNED;
-}
-
-/* Stores the next part of the layer, which may be empty. Returns 0 to continue the transfer. */
-static int take_data(void *context, struct bytes data, struct error *error)
+/* Fails if the round must end. */
+static int replan(void *context, struct error *error)
 {
     struct reception *reception = context;
-    const struct image_sink *sink = reception->sink;
-    int result = 0;
+    const struct model_source_copy *upstream = &reception->plan.upstream;
+    const enum model_source_step step = reception->plan.step;
     if (atomic_load(&reception->progress->cancelled))
-        result = error_set(error, ERROR_DENIED, "canceled");
-    else if (data.size_bytes > 0)
-        result = sink->write(sink->context, data.data, data.size_bytes, error);
-    reception->have_bytes += data.size_bytes;
-    atomic_store(&reception->progress->done_bytes, reception->have_bytes);
-    if (result == 0 && agent_now().boot_ms >= reception->planned_boot_ms + PLAN_MS)
-        result = replan(reception, error);
-    if (result < 0)
-        reception->is_sources_fault = false;
-    return result == 0 && has_all(reception) ? REPLANNED : result;
+        return error_set(error, ERROR_DENIED, "canceled");
+    jobs_call(reception->agent->jobs, plan_on_loop, reception);
+    reception->planned_ms = monotonic_ms();
+    reception->is_outdated = reception->plan.step != step ||
+                             (reception->listing_id[0] != '\0' && upstream->listing[0] != '\0' &&
+                              strcmp(reception->listing_id, upstream->listing) != 0);
+    if (reception->is_outdated)
+        return error_set(error, ERROR_UNAVAILABLE, "the plan has changed");
+    atomic_store(&reception->follower.upstream, upstream->node);
+    atomic_store(&reception->follower.is_upstream_receiving,
+                 upstream->state == MODEL_COPY_RECEIVING);
+    atomic_store(&reception->peer_progress->is_limited,
+                 reception->client != NULL &&
+                     atomic_load(&reception->client->resume_ms) > reception->planned_ms);
+    return 0;
 }
 
-static int copy_from_peer(struct reception *reception, struct http_exchange *exchange,
-                          struct error *error)
+/* ---- The files */
+
+static int watch_files(void *context, struct error *error)
 {
-    boot_ms_t heard_boot_ms = agent_now().boot_ms;
-    int result = 0;
-    http_set_idle_timeout(exchange, PLAN_MS);
-    while (result == 0 && agent_now().boot_ms < heard_boot_ms + SILENCE_MS_MAX) {
-        struct bytes piece = {.data = NULL};
-        const bool is_open = http_read(exchange, &piece, error) < 0 ? error->code == ERROR_TIMEOUT
-                                                                    : piece.size_bytes > 0;
-        if (!is_open)
-            break;
-        if (piece.size_bytes > 0)
-            heard_boot_ms = reception->responded_boot_ms = agent_now().boot_ms;
-        result = take_data(reception, piece, error);
+    struct reception *reception = context;
+    if (replan(reception, error) < 0 || check_space(reception, error) < 0)
+        return -1;
+    if (strcmp(reception->own.listing, reception->listing_id) != 0) {
+        memcpy(reception->own.listing, reception->listing_id, sizeof(reception->listing_id));
+        jobs_call(reception->agent->jobs, publish_on_loop, &reception->own);
     }
+    return 0;
+}
+
+static uint64_t locate_source_file(void *context, const struct image_tree_transfer *file)
+{
+    return follower_locate(&((struct reception *)context)->follower, file);
+}
+
+static int read_source_file(void *context, struct image_tree_transfer *file, struct error *error)
+{
+    struct reception *reception = context;
+    atomic_store(&reception->peer_progress->node, file->node);
+    if (file->node == 0)
+        return source_client_read(reception->client, file, error);
+    atomic_store(&reception->has_used_peers, true);
+    const int result = follower_read(&reception->follower, file, error);
+    if (result < 0 && !atomic_load(file->stopped))
+        atomic_store(&reception->has_lost_peer, true);
     return result;
 }
 
-/* Continues at the same offset with any peer, because every node has the same bytes. If the source
- * has changed between two downloads, they have not, and the digest shows it. */
+static int receive_source_files(struct reception *reception, struct error *error)
+{
+    const struct image_tree tree = {.name = reception->request->image,
+                                    .listing = bytes_of_buf(&reception->listing),
+                                    .context = reception,
+                                    .locate = locate_source_file,
+                                    .read = read_source_file,
+                                    .poll = watch_files};
+    image_tree_id(tree.name, tree.listing, reception->listing_id);
+    return image_tree_receive(reception->agent->image_store, &tree, reception->progress, error);
+}
+
+/* ---- Rounds */
+
 static int follow_peer(struct reception *reception, struct error *error)
 {
     const struct model_source_copy *upstream = &reception->plan.upstream;
-    struct http_exchange *exchange = NULL;
-    peer_target_auto_t target = PEER_TARGET("/shoal/v1/blobs");
-    peer_target_segment(&target, upstream->blob);
-    peer_target_number(&target, "offset", reception->have_bytes);
-    const bool is_open = peer_get(reception->agent->jobs, upstream->node, &target, HEAD_MS_MAX,
-                                  &reception->progress->cancelled, &exchange, error) == 0;
-    if (upstream->state == MODEL_COPY_RECEIVING && (is_open || error->code == ERROR_NOT_FOUND))
-        reception->responded_boot_ms = agent_now().boot_ms; /* It is waiting for data itself. */
-    int result = is_open ? copy_from_peer(reception, exchange, error) : 0;
-    http_end(exchange);
-    if (result != 0)
-        return result;
-    if (agent_now().boot_ms > reception->responded_boot_ms + STALL_MS_MAX)
-        return error_set(error, ERROR_UNAVAILABLE, "the node that has the data does not send it");
-    (void)poll(NULL, 0, PLAN_MS);
-    return take_data(reception, (struct bytes){.data = NULL}, error);
+    uint64_t heard_ms = monotonic_ms();
+    atomic_store(&reception->has_used_peers, true);
+    while (replan(reception, error) == 0) {
+        if (upstream->listing[0] == '\0')
+            heard_ms = monotonic_ms(); /* It is waiting for the listing itself. */
+        else if (follower_list(&reception->follower, upstream->listing,
+                               &reception->progress->cancelled, &reception->listing, error) == 0)
+            return receive_source_files(reception, error);
+        else if (error->code == ERROR_CORRUPT || monotonic_ms() > heard_ms + FOLLOW_STALL_MS_MAX)
+            return error_prefix(error, "the node that has the data does not send it");
+        (void)poll(NULL, 0, IMAGE_TREE_POLL_MS);
+    }
+    return -1;
 }
 
-static void take_size(void *context, uint64_t size_bytes)
+static int take_source_listing(void *context, const void *data, size_t size_bytes,
+                               struct error *error)
 {
     struct reception *reception = context;
-    reception->own.size_bytes = size_bytes < LAYER_BYTES_MAX ? size_bytes : LAYER_BYTES_MAX;
-    reception->planned_boot_ms = 0; /* Checks the disk at once. */
-    atomic_store(&reception->progress->total_bytes, reception->own.size_bytes);
-    jobs_call(reception->agent->jobs, publish_on_loop, &reception->own);
+    buf_append(&reception->listing, data, size_bytes);
+    if (reception->listing.overflowed)
+        return error_set(error, ERROR_LIMIT, "the list of a source's files is limited to %zu MiB",
+                         IMAGE_TREE_LISTING_BYTES_MAX >> 20);
+    return monotonic_ms() >= reception->planned_ms + IMAGE_TREE_POLL_MS ? replan(reception, error)
+                                                                        : 0;
 }
 
-static int download_source(struct reception *reception, struct error *error)
+static int download_source(void *context, struct source_client *client, struct error *error)
 {
-    const struct fetch_pod_request request = {.copy = &reception->own,
-                                              .description = reception->description,
-                                              .context = reception,
-                                              .on_size = take_size,
-                                              .on_data = take_data};
-    /* Nothing has verified the bytes that came from a peer, so a download cannot extend them. */
-    reception->must_restart = reception->have_bytes > 0;
-    if (reception->must_restart)
-        return error_set(error, ERROR_UNAVAILABLE, "the node that was downloading has stopped");
-    reception->is_sources_fault = true;
-    int result = fetch_pod_run(reception->agent, &request, error);
-    reception->has_downloaded = result == 0;
-    reception->is_sources_fault = reception->is_sources_fault && result < 0;
+    struct reception *reception = context;
+    reception->client = client;
+    jobs_call(reception->agent->jobs, find_holders_on_loop, reception);
+    int result =
+        source_client_list(client, &(struct image_sink){reception, take_source_listing}, error);
+    if (result == 0)
+        result = receive_source_files(reception, error);
+    reception->client = NULL;
+    atomic_store(&reception->peer_progress->is_limited, false);
     return result;
 }
 
-static int read_layer(void *context, const struct image_sink *sink, struct error *error)
+static int run_source_round(struct reception *reception, struct error *error)
 {
-    struct reception *reception = context;
     const struct model_source_plan *plan = &reception->plan;
-    reception->sink = sink;
-    reception->responded_boot_ms = agent_now().boot_ms;
-    int result = replan(reception, error);
-    while (result >= 0 && !reception->has_downloaded && !has_all(reception))
-        if (plan->step == MODEL_SOURCE_FAIL)
-            result = error_set(error, ERROR_UNAVAILABLE, "%s", plan->upstream.error);
-        else
-            result = plan->step == MODEL_SOURCE_FOLLOW ? follow_peer(reception, error)
-                                                       : download_source(reception, error);
-    return result < 0 ? -1 : 0;
+    const struct fetch_pod_request request = {.copy = &reception->own,
+                                              .description = reception->request->source,
+                                              .context = reception,
+                                              .poll = replan,
+                                              .download = download_source};
+    reception->listing_id[0] = '\0';
+    reception->is_outdated = false;
+    atomic_store(&reception->has_used_peers, false);
+    atomic_store(&reception->has_lost_peer, false);
+    jobs_call(reception->agent->jobs, plan_on_loop, reception);
+    if (plan->step == MODEL_SOURCE_FAIL)
+        return error_set(error, ERROR_UNAVAILABLE, "%s", plan->upstream.error);
+    atomic_store(&reception->peer_progress->node, plan->upstream.node);
+    buf_init(&reception->listing, IMAGE_TREE_LISTING_BYTES_MAX);
+    follower_init(&reception->follower, reception->request->image, reception->agent->jobs,
+                  reception->peer_progress);
+    const int result = plan->step == MODEL_SOURCE_FOLLOW
+                           ? follow_peer(reception, error)
+                           : fetch_pod_run(reception->agent, &request, error);
+    follower_fini(&reception->follower);
+    buf_fini(&reception->listing);
+    if (result < 0)
+        source_clean_message(error);
+    return result;
 }
 
-/* Publishes the digest before the layer is on disk, so that the nodes sync it in parallel. */
-static int verify_layer(void *context, const char *digest, uint64_t size_bytes, struct error *error)
+/* Returns true if another round can do better than the one that has failed. */
+static bool needs_source_round(struct reception *reception, const struct error *error)
 {
-    struct reception *reception = context;
-    struct model_source_copy *own = &reception->own;
-    if (!reception->has_downloaded && strcmp(digest, reception->plan.complete.blob) != 0) {
-        /* Nothing repairs a copy that is in use, so asking again could fail forever. */
-        own->avoids_peers = reception->must_restart = true;
-        agent_warn("source volume %s: the data from node %016" PRIx64
-                   " has the wrong digest; reading the source instead",
-                   own->name, reception->plan.upstream.node);
-        return error_set(error, ERROR_CORRUPT, "the data from another node has the wrong digest");
+    if (reception->is_outdated)
+        return true;
+    if (!atomic_load(&reception->has_used_peers) || reception->own.avoids_peers)
+        return false;
+    if (reception->plan.step == MODEL_SOURCE_DOWNLOAD) {
+        reception->avoids_holders =
+            error->code == ERROR_CORRUPT || atomic_load(&reception->has_lost_peer);
+        return reception->avoids_holders;
     }
-    own->state = MODEL_COPY_COMPLETE;
-    own->size_bytes = size_bytes;
-    (void)snprintf(own->blob, sizeof(own->blob), "%s", digest);
-    jobs_call(reception->agent->jobs, publish_on_loop, own);
-    return 0;
+    /* Nothing repairs a copy that is in use, so asking again could fail forever. */
+    reception->own.avoids_peers = error->code == ERROR_CORRUPT || error->code == ERROR_NOT_FOUND;
+    if (reception->own.avoids_peers)
+        agent_warn("source volume %s: the copy of another node is damaged (%s); reading the source "
+                   "instead",
+                   reception->own.name, error->message);
+    return reception->own.avoids_peers;
 }
 
 /* ---- The queue */
@@ -253,6 +277,16 @@ static void pause_unless_canceled(const struct reception *reception, int pause_m
 {
     for (; pause_ms > 0 && !atomic_load(&reception->progress->cancelled); pause_ms -= 100)
         (void)poll(NULL, 0, 100);
+}
+
+/* Each round gets another name for its pod, because the previous one may still be terminating. */
+static void announce_round(struct reception *reception)
+{
+    uint8_t random[32];
+    randombytes_buf(random, sizeof(random));
+    digest_of(random, sizeof(random), reception->own.blob);
+    reception->own.listing[0] = '\0';
+    jobs_call(reception->agent->jobs, publish_on_loop, &reception->own);
 }
 
 static void join_queue(struct reception *reception)
@@ -264,50 +298,49 @@ static void join_queue(struct reception *reception)
         jobs_call(jobs, plan_on_loop, reception);
     }
     reception->own.position = reception->plan.position_max + 1;
-    jobs_call(jobs, publish_on_loop, &reception->own);
+    announce_round(reception);
     pause_unless_canceled(reception, reception->plan.complete.node == 0 ? SETTLE_MS : 0);
 }
 
 static void leave_queue(struct reception *reception, const struct error *error)
 {
     struct model_source_copy *own = &reception->own;
+    /* The other nodes would fail in the same way. */
+    const bool is_sources_fault = reception->plan.step == MODEL_SOURCE_DOWNLOAD &&
+                                  error->code != ERROR_NO_SPACE && error->code != ERROR_IO &&
+                                  !atomic_load(&reception->progress->cancelled);
     own->state = MODEL_COPY_FAILED;
     own->position = reception->plan.position_max;
     (void)snprintf(own->error, sizeof(own->error), "%.*s", (int)sizeof(own->error) - 1,
                    error->message);
-    jobs_call(reception->agent->jobs,
-              reception->is_sources_fault ? publish_on_loop : withdraw_on_loop, own);
+    jobs_call(reception->agent->jobs, is_sources_fault ? publish_on_loop : withdraw_on_loop, own);
 }
 
 int source_receive(struct agent *agent, const struct fetch_request *request,
                    struct image_progress *progress, struct peers_progress *peer_progress,
                    struct error *error)
 {
-    uint8_t random[32];
-    char temporary[IMAGE_DIGEST_BYTES_MAX];
+    struct image_reference reference;
+    struct image_known known;
     struct reception reception = {.agent = agent,
-                                  .description = request->source,
+                                  .request = request,
                                   .progress = progress,
                                   .peer_progress = peer_progress,
                                   .own.node = agent->identity.id};
-    const struct image_stream stream = {.name = request->image,
-                                        .temporary_digest = temporary,
-                                        .size_bytes_max = LAYER_BYTES_MAX,
-                                        .context = &reception,
-                                        .read = read_layer,
-                                        .verify = verify_layer};
-    randombytes_buf(random, sizeof(random));
-    digest_of(random, sizeof(random), temporary);
-    memcpy(reception.own.blob, temporary, sizeof(temporary));
+    if (image_reference_parse(request->image, &reference, error) < 0)
+        return -1;
+    if (image_store_has_layers(agent->image_store, &reference, &known))
+        return 0;
     source_copy_name(request->image, reception.own.name);
     join_queue(&reception);
-    int result = 0;
-    do {
-        reception.must_restart = false;
-        reception.have_bytes = 0;
-        result = image_store_receive(agent->image_store, &stream, progress, error);
-    } while (result < 0 && reception.must_restart);
-    if (result < 0)
-        leave_queue(&reception, error);
-    return result;
+    while (run_source_round(&reception, error) < 0) {
+        if (!needs_source_round(&reception, error)) {
+            leave_queue(&reception, error);
+            return -1;
+        }
+        announce_round(&reception);
+    }
+    reception.own.state = MODEL_COPY_COMPLETE;
+    jobs_call(agent->jobs, publish_on_loop, &reception.own);
+    return 0;
 }

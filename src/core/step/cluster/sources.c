@@ -1,9 +1,12 @@
 #include "shoal/sources.h"
 
+#include <string.h>
+
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "controllers/source_names.h"
 #include "core_internal.h"
+#include "model/decode/workload.h"
 #include "placement/source_queue.h"
 
 struct source_copies {
@@ -52,6 +55,20 @@ void core_source_plan(const struct core *core, const struct model_source_copy *o
     mem_free(copies.items);
 }
 
+size_t core_source_holders(const struct core *core, const char *name, uint64_t *ret_nodes,
+                           size_t nodes_max)
+{
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1], prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct source_copies copies = {.core = core};
+    model_source_namespace(name, namespace_name);
+    core_each_object(core, model_source_copy_key(namespace_name, 0, prefix), add_live_copy,
+                     &copies);
+    const size_t count = place_source_holders(copies.items, copies.count, core->config.self.node,
+                                              ret_nodes, nodes_max);
+    mem_free(copies.items);
+    return count;
+}
+
 /* ---- Garbage collection */
 
 struct copy_survey {
@@ -74,12 +91,53 @@ static bool survey_copy(void *context, const struct core_object *object)
     return true;
 }
 
-static bool has_lost_namespace(const struct core *core, const char *name)
+bool core_source_is_orphaned(const struct core *core, const char *name)
 {
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1], prefix[MODEL_SOURCE_NAME_BYTES];
     model_source_namespace(name, namespace_name);
     core_source_name(core, namespace_name, NULL, prefix);
     return !string_has_prefix(name, prefix);
+}
+
+struct source_search {
+    const char *description;
+    bool is_found;
+};
+
+/* Much cheaper than decoding. */
+static bool has_source_driver(struct bytes body)
+{
+    const size_t length = strlen(MODEL_SOURCE_DRIVER);
+    for (size_t i = 0; i + length <= body.size_bytes; i++)
+        if (memcmp(body.data + i, MODEL_SOURCE_DRIVER, length) == 0)
+            return true;
+    return false;
+}
+
+static bool search_for_source(void *context, const struct core_object *object)
+{
+    struct source_search *search = context;
+    struct model_workload workload;
+    if (!has_source_driver(object->body) ||
+        model_workload_decode(object->body, &workload, &ERROR_INIT) < 0)
+        return true;
+    for (size_t i = 0; i < workload.sources_count; i++)
+        search->is_found =
+            search->is_found || strcmp(workload.sources[i], search->description) == 0;
+    model_workload_fini(&workload);
+    return !search->is_found;
+}
+
+bool core_source_is_wanted(const struct core *core, const char *name, const char *description)
+{
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1], prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct source_search search = {.description = description};
+    model_source_namespace(name, namespace_name);
+    core_each_object(core, model_key_prefix(&model_kind_deployment, namespace_name, prefix),
+                     search_for_source, &search);
+    core_each_object(core, model_key_prefix(&model_kind_statefulset, namespace_name, prefix),
+                     search_for_source, &search);
+    return search.is_found && !core_source_is_orphaned(core, name);
 }
 
 void core_each_source_copy(const struct core *core,
@@ -94,7 +152,7 @@ void core_each_source_copy(const struct core *core,
         visit(context, &survey.orphaned.items[i], CORE_COPY_ORPHANED);
     for (size_t i = 0; i < own->count; i++)
         visit(context, &own->items[i],
-              has_lost_namespace(core, own->items[i].name) ? CORE_COPY_ORPHANED
+              core_source_is_orphaned(core, own->items[i].name) ? CORE_COPY_ORPHANED
               : place_source_is_expired(own->items, own->count, i, core->now.wall_ms)
                   ? CORE_COPY_EXPIRED
                   : CORE_COPY_KEEP);

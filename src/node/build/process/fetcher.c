@@ -11,18 +11,11 @@
 #include "base/address_scope.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "build/builder.h"
-#include "image/stream.h"
 #include "os/file.h"
 #include "source/download.h"
 #include "worker/worker.h"
 
 #define NOBODY 65534
-
-static void send_size(uint64_t size_bytes)
-{
-    builder_send(BUILDER_FD_CONTROL, json_pack("{s:I}", "size", (json_int_t)size_bytes));
-}
 
 /* Changing the user clears the capabilities, and also the signal for the parent's death. */
 static int drop_privileges(struct error *error)
@@ -40,13 +33,8 @@ int builder_fetch(const json_t *setup, struct error *error)
     const struct source_options options = {.attributes = json_object_get(setup, "source"),
                                            .secret = json_object_get(setup, "secret"),
                                            .scopes = ADDRESS_SCOPES_TENANT,
-                                           .directory = IMAGE_STREAM_DIRECTORY,
-                                           .out_fd = STDOUT_FILENO,
-                                           .on_size = send_size};
+                                           .client_fd = STDIN_FILENO};
     JSON_OBJECT_FOREACH (name, value, json_object_get(setup, "proxies"))
         (void)setenv(name, json_text(value), 1);
-    if (drop_privileges(error) < 0 || source_download(&options, error) < 0)
-        return -1;
-    builder_send(BUILDER_FD_CONTROL, json_pack("{s:b}", "done", 1));
-    return 0;
+    return drop_privileges(error) < 0 ? -1 : source_serve(&options, error);
 }

@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-/* Gives up root, installs the seccomp filter of a network worker, and writes the layer to stdout.
+/* Gives up root, installs the seccomp filter of a network worker, and serves the client on stdin.
  * Call it in the sandbox. */
 int builder_fetch(const json_t *setup, struct error *error);
 

@@ -4,7 +4,7 @@
 #define SHOAL_IMAGE_PULL_H
 
 #include "format/manifest.h"
-#include "image/stream.h"
+#include "image/source.h"
 #include "store/store_internal.h"
 
 struct pull_layer {
@@ -31,10 +31,6 @@ struct pull {
     struct pull_layer *layers; /* Bottom layer first. */
     size_t layers_count;
     uint64_t spare_bytes; /* For a prefetch, the space that is left for unpacked layers. */
-    /* Only for a streamed layer: its source, and its blob, which has a temporary digest at first.
-     */
-    const struct image_stream *stream;
-    struct descriptor *streamed;
     /* Shared by the download threads. */
     pthread_mutex_t lock;
     size_t next;
@@ -48,9 +44,10 @@ struct pull {
 bool pull_needs_blob(const struct pull *pull, struct pull_layer *layer);
 /* Downloads and unpacks the layer, unless the store already has it. */
 int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error);
-/* Receives and unpacks `pull->stream`. If the digest of the blob has changed, even after a failure,
- * the caller has a hold on the new one. */
-int pull_streamed_layer(struct pull *pull, struct pull_layer *layer, struct error *error);
+/* Moves a layer from tmp/ to layers/. `sync_failures_count` is the store's count from before the
+ * layer was written. Requires `slow`. */
+int pull_publish_layer(struct image_store *store, const char *dir_name, const char *diff_id,
+                       unsigned sync_failures_count, struct error *error);
 /* Identifies the download of a blob from an origin, which may be NULL. The ID names the partial
  * blob, and the hold that gives the right to write it. */
 void pull_download_id(const char *origin, const char *digest,

@@ -173,25 +173,9 @@ static int check_digest(struct fetch *fetch, struct error *error)
                      digest);
 }
 
-/* The unpacking thread reads the digest only after the end of its input, so it sees the final one.
- */
-static int receive_stream(struct fetch *fetch, const struct image_sink *sink, struct error *error)
-{
-    const struct image_stream *stream = fetch->pull->stream;
-    struct descriptor *blob = fetch->pull->streamed;
-    if (stream->read(stream->context, sink, error) < 0)
-        return -1;
-    digest_take(fetch->digest, blob->digest);
-    blob->size_bytes = fetch->have_bytes;
-    pull_hold(fetch->pull->store, blob->digest);
-    return stream->verify(stream->context, blob->digest, blob->size_bytes, error);
-}
-
 static int transfer(struct fetch *fetch, struct error *error)
 {
     const struct image_sink sink = {.context = fetch, .write = on_bytes};
-    if (fetch->pull->stream != NULL)
-        return receive_stream(fetch, &sink, error);
     if (read_part(fetch, error) < 0)
         return -1;
     fetch->is_received = fetch->have_bytes < fetch->blob->size_bytes;
@@ -226,22 +210,21 @@ static int download(struct fetch *fetch, struct error *error)
 
 /* ---- Publishing */
 
-static int publish_layer(struct fetch *fetch, struct error *error)
+int pull_publish_layer(struct image_store *store, const char *dir_name, const char *diff_id,
+                       unsigned sync_failures_count, struct error *error)
 {
-    struct image_store *store = fetch->pull->store;
     struct layer_info info;
     struct error ignored = ERROR_INIT;
-    const char *diff_id = fetch->layer->diff_id;
     /* Keep an existing layer: a concurrent load may have added it, and a pod may be using it. */
     if (store_layer_info(store, diff_id, &info, &ignored) == 0)
         return 0;
-    if (store_check_syncs(store, fetch->sync_failures_count, error) < 0)
+    if (store_check_syncs(store, sync_failures_count, error) < 0)
         return -1;
     /* If an image has lost this layer, the index refers to it as soon as it is published. */
     if (store_is_indexed(store, diff_id) && store_sync(store, error) < 0)
         return -1;
     store->has_unsynced_layers = true;
-    return unpacked_publish(store, store->tmp_fd, fetch->dir_name, diff_id, error);
+    return unpacked_publish(store, store->tmp_fd, dir_name, diff_id, error);
 }
 
 /* Syncs only the blob. The pull syncs all of its layers at once, before it changes the index. */
@@ -259,7 +242,8 @@ static int publish(struct fetch *fetch, bool has_part, struct error *error)
                                   digest_hex(fetch->blob->digest)) < 0)
         result = error_set_errno(error, errno, "cannot store the blob");
     if (result == 0 && fetch->layer != NULL)
-        result = publish_layer(fetch, error);
+        result = pull_publish_layer(store, fetch->dir_name, fetch->layer->diff_id,
+                                    fetch->sync_failures_count, error);
     pthread_mutex_unlock(&store->slow);
     return result;
 }
@@ -280,7 +264,7 @@ static int unpack_blob(struct fetch *fetch, struct error *error)
 static bool is_worth_keeping(const struct fetch *fetch, const struct error *error)
 {
     return (error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT) &&
-           fetch->pull->stream == NULL && !pull_is_relayed(fetch->pull, fetch->blob->digest);
+           !pull_is_relayed(fetch->pull, fetch->blob->digest);
 }
 
 static int get(struct pull *pull, const struct descriptor *blob, struct pull_layer *layer,
@@ -378,11 +362,6 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
         atomic_fetch_add(&pull->progress->done_bytes, layer->blob->size_bytes);
     holds_end(holds, id);
     return result < 0 ? error_prefix(error, "layer %s", layer->blob->digest) : 0;
-}
-
-int pull_streamed_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
-{
-    return get(pull, layer->blob, layer, error);
 }
 
 int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error)

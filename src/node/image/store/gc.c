@@ -14,9 +14,12 @@
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
-#include "image/source.h"
+#include "image/tree.h"
 #include "layer_check.h"
 #include "string_list.h"
+#include "tree_files.h"
+
+#define MEASURE_PARTIAL_MS_MAX 10000
 
 int image_store_remove(struct image_store *store, const char *reference, struct error *error)
 {
@@ -30,11 +33,13 @@ int image_store_remove(struct image_store *store, const char *reference, struct 
     /* No `fast` lock is needed, because the index changes only while `slow` is held. */
     image_index_copy(&store->index, &index);
     long position = image_index_find(&index, &parsed);
-    int result = -1;
-    if (position < 0) {
+    int result = 0;
+    if (store_remove_partial(store, reference)) { /* An image of that name stays. */
         image_index_fini(&index);
-        (void)error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
-                        text_quote(reference, quoted));
+    } else if (position < 0) {
+        image_index_fini(&index);
+        result = error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
+                           text_quote(reference, quoted));
     } else {
         struct index_image *image = &index.items[position];
         if (parsed.digest[0] != '\0')
@@ -175,7 +180,9 @@ int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *
 {
     if (sweep_parts(store, error) < 0 || sweep(store, SWEEP_BLOBS, freed_bytes, error) < 0)
         return -1;
-    return sweep(store, SWEEP_LAYERS, freed_bytes, error);
+    const int result = sweep(store, SWEEP_LAYERS, freed_bytes, error);
+    store_sweep_files(store);
+    return result;
 }
 
 int store_sweep_unsynced(struct image_store *store, struct error *error)
@@ -282,10 +289,29 @@ static bool is_prunable(struct image_store *store, const struct image_strings *w
            !is_wanted(wanted, image);
 }
 
+/* Returns the size of the unwanted partial trees. Removing them requires `slow`. */
+static uint64_t prune_partial(struct image_store *store, const struct image_strings *wanted,
+                              uint64_t before_wall_s, bool removes)
+{
+    struct image_strings idle = {.items = NULL};
+    struct dirtree_size size = {.bytes = 0};
+    image_tree_list_partial(store, before_wall_s, &idle);
+    for (size_t i = 0; i < idle.count; i++) {
+        const struct partial_names names = store_partial_names(idle.items[i]);
+        if (is_marked(wanted, idle.items[i]))
+            continue;
+        dirtree_measure(store->partial_fd, names.directory, MEASURE_PARTIAL_MS_MAX, &size);
+        if (removes)
+            (void)store_remove_partial(store, idle.items[i]);
+    }
+    image_strings_fini(&idle);
+    return size.apparent_bytes;
+}
+
 uint64_t image_store_prunable_bytes(struct image_store *store, const struct image_strings *wanted,
                                     uint64_t before_wall_s)
 {
-    uint64_t sum_bytes = 0;
+    uint64_t sum_bytes = prune_partial(store, wanted, before_wall_s, false);
     pthread_mutex_lock(&store->fast);
     for (size_t i = 0; i < store->index.count; i++) {
         const struct index_image *image = &store->index.items[i];
@@ -333,6 +359,11 @@ int image_store_prune(struct image_store *store, const struct image_strings *wan
         result = store_replace_index(store, &index, NULL, error);
     else
         image_index_fini(&index);
+    const uint64_t partial_bytes = prune_partial(store, wanted, before_wall_s, true);
     pthread_mutex_unlock(&store->slow);
-    return result < 0 ? -1 : image_store_gc(store, ret_freed_bytes, error);
+    if (result < 0 || image_store_gc(store, ret_freed_bytes, error) < 0)
+        return -1;
+    if (ret_freed_bytes != NULL)
+        *ret_freed_bytes += partial_bytes;
+    return 0;
 }

@@ -99,6 +99,8 @@ static int open_dirs(struct image_store *store, struct error *error)
         {&store->layers_fd, store->root_fd, "layers"},
         {&store->pins_fd, store->root_fd, "pins"},
         {&store->tmp_fd, store->root_fd, "tmp"},
+        {&store->files_fd, store->root_fd, "files"},
+        {&store->partial_fd, store->root_fd, "partial"},
     };
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
         *dirs[i].fd = files_open_dir(dirs[i].parent_fd, dirs[i].name, 0700);
@@ -208,7 +210,7 @@ static int open_with(int (*open_parts)(struct image_store *store, const char *ro
                      const char *root_dir, struct image_store **ret_store, struct error *error)
 {
     struct image_store *store = MEM_NEW(struct image_store);
-    store->lock_fd = store->root_fd = store->blobs_fd = -1;
+    store->lock_fd = store->root_fd = store->blobs_fd = store->files_fd = store->partial_fd = -1;
     store->layers_fd = store->pins_fd = store->tmp_fd = -1;
     ASSERT(pthread_mutex_init(&store->slow, NULL) == 0);
     ASSERT(pthread_mutex_init(&store->fast, NULL) == 0);
@@ -238,6 +240,8 @@ void image_store_close(struct image_store *store)
     if (store == NULL)
         return;
     fd_close(store->tmp_fd);
+    fd_close(store->partial_fd);
+    fd_close(store->files_fd);
     fd_close(store->pins_fd);
     fd_close(store->layers_fd);
     fd_close(store->blobs_fd);

@@ -30,7 +30,7 @@ struct pin {
  * Lock `slow` before `fast`. */
 struct image_store {
     char *root_path, *layers_path;
-    int lock_fd, root_fd, blobs_fd, layers_fd, pins_fd, tmp_fd;
+    int lock_fd, root_fd, blobs_fd, layers_fd, pins_fd, tmp_fd, files_fd, partial_fd;
     pthread_mutex_t slow, fast;
     struct index index;
     bool has_unsynced_layers; /* Protected by `slow`. */

@@ -49,7 +49,8 @@ int store_layer_info(const struct image_store *store, const char *diff_id,
     return result;
 }
 
-static int write_layer_info(int dir_fd, const struct layer_info *info, struct error *error)
+int unpacked_finish(int layer_fd, const struct layer_info *info, const atomic_bool *cancelled,
+                    struct error *error)
 {
     char text[256];
     int size =
@@ -58,7 +59,10 @@ static int write_layer_info(int dir_fd, const struct layer_info *info, struct er
                  "\"rootOpaque\": %s}\n",
                  info->diff_id, (unsigned long long)info->size_bytes,
                  (unsigned long long)info->entries_count, info->is_root_opaque ? "true" : "false");
-    return files_create(dir_fd, LAYER_FILE, text, (size_t)size, error);
+    if (files_create(layer_fd, LAYER_FILE, text, (size_t)size, error) < 0)
+        return -1;
+    (void)layer_check(layer_fd, info->size_bytes, IMAGE_CHECK_QUICK, cancelled);
+    return 0;
 }
 
 int unpacked_check_diff_id(const char *wanted, const char *found, struct error *error)
@@ -99,11 +103,9 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
                               implied_context.implied.size_bytes, error);
     buf_fini(&implied_context.implied);
     if (result == 0)
-        result = write_layer_info(layer_fd, &info, error);
-    if (result == 0) {
-        (void)layer_check(layer_fd, info.size_bytes, IMAGE_CHECK_QUICK, options->cancelled);
+        result = unpacked_finish(layer_fd, &info, options->cancelled, error);
+    if (result == 0)
         *ret_info = info;
-    }
     return result;
 }
 

@@ -20,6 +20,9 @@ int unpacked_create(int parent_fd, const char *name, const struct unpacked_sourc
                     const struct image_load_options *options, uint64_t *bytes_left,
                     struct layer_info *ret_info, struct image_strings *warnings,
                     struct error *error);
+/* Writes layer.json and the checksums of a layer whose "fs" is complete. */
+int unpacked_finish(int layer_fd, const struct layer_info *info, const atomic_bool *cancelled,
+                    struct error *error);
 int unpacked_check_diff_id(const char *wanted, const char *found, struct error *error);
 /* Returns true if unpacking the layer on top of the layers `below_fds` would give a different
  * result than unpacking it alone. */

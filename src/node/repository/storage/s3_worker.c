@@ -230,8 +230,10 @@ int s3_worker_visit(const struct buf *response, const struct storage_listing *li
             buf_append_text(token, name);
             return token->overflowed ? worker_reject(error) : 0;
         }
-        const struct storage_entry entry = {name, listed.is_directory != 0, listed.size_bytes,
-                                            listed.modified_ms};
+        const struct storage_entry entry = {.name = name,
+                                            .is_directory = listed.is_directory != 0,
+                                            .size_bytes = listed.size_bytes,
+                                            .modified_ms = listed.modified_ms};
         if (listing->visit(listing->context, &entry, error) < 0)
             return -1;
     }

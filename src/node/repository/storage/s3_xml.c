@@ -101,7 +101,7 @@ static int visit_element(struct bytes xml, bool is_directory, const char *prefix
                          const struct storage_listing *listing, struct buf *key,
                          struct error *error)
 {
-    struct storage_entry entry = {.is_directory = is_directory};
+    struct storage_entry entry = {.is_directory = is_directory, .xml = xml};
     struct bytes size = element(xml, "Size");
     struct timespec modified;
     decode_text(element(xml, is_directory ? "Prefix" : "Key"), key);

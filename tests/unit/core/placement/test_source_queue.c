@@ -9,10 +9,10 @@
 #define NODES_MAX 12
 
 static struct model_source_copy copy_of(uint64_t node, enum model_copy_state state,
-                                        uint64_t position, const char *blob)
+                                        uint64_t position, const char *listing)
 {
     struct model_source_copy copy = {.node = node, .state = state, .position = position};
-    snprintf(copy.blob, sizeof(copy.blob), "%s", blob);
+    snprintf(copy.listing, sizeof(copy.listing), "%s", listing);
     return copy;
 }
 
@@ -57,7 +57,7 @@ START_TEST(receivers_form_one_chain)
             heads_count += head == i;
             ck_assert_int_eq(plans[head].step, plans[i].complete.node != 0 ? MODEL_SOURCE_FOLLOW
                                                                            : MODEL_SOURCE_DOWNLOAD);
-            ck_assert_str_eq(plans[head].upstream.blob, plans[i].complete.blob);
+            ck_assert_str_eq(plans[head].upstream.listing, plans[i].complete.listing);
         }
         ck_assert_uint_eq(heads_count, receivers_count > 0);
     }
@@ -96,6 +96,33 @@ START_TEST(a_node_that_received_damaged_data_reads_the_source)
 }
 END_TEST
 
+START_TEST(a_copy_without_a_listing_serves_nobody)
+{
+    struct model_source_plan plan;
+    const struct model_source_copy copies[] = {copy_of(1, MODEL_COPY_COMPLETE, 1, ""),
+                                               copy_of(2, MODEL_COPY_RECEIVING, 3, ""),
+                                               copy_of(3, MODEL_COPY_COMPLETE, 2, "a")};
+    place_source_plan(copies, 2, &copies[1], &plan);
+    ck_assert_int_eq(plan.step, MODEL_SOURCE_DOWNLOAD);
+    place_source_plan(copies, 3, &copies[1], &plan);
+    ck_assert(plan.step == MODEL_SOURCE_FOLLOW && plan.upstream.node == 3);
+}
+END_TEST
+
+START_TEST(holders_are_distinct_peers_by_last_use)
+{
+    struct model_source_copy copies[8];
+    uint64_t nodes[4];
+    for (size_t i = 0; i < 8; i++) {
+        copies[i] = copy_of(1 + i / 2, MODEL_COPY_COMPLETE, 1, i < 2 ? "" : "a");
+        copies[i].used_wall_ms = i;
+    }
+    ck_assert_uint_eq(place_source_holders(copies, 8, 3, nodes, 4), 2);
+    ck_assert(nodes[0] == 4 && nodes[1] == 2);
+    ck_assert_uint_eq(place_source_holders(copies, 8, 3, nodes, 1), 1);
+}
+END_TEST
+
 START_TEST(the_least_recently_used_copies_expire)
 {
     enum { COUNT = PLACE_COPIES_MAX + 2 };
@@ -120,6 +147,8 @@ int main(void)
     tcase_add_test(tests, receivers_form_one_chain);
     tcase_add_test(tests, a_failure_concerns_only_the_nodes_that_were_waiting);
     tcase_add_test(tests, a_node_that_received_damaged_data_reads_the_source);
+    tcase_add_test(tests, a_copy_without_a_listing_serves_nobody);
+    tcase_add_test(tests, holders_are_distinct_peers_by_last_use);
     tcase_add_test(tests, the_least_recently_used_copies_expire);
     suite_add_tcase(suite, tests);
     SRunner *runner = srunner_create(suite);

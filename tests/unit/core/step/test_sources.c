@@ -37,8 +37,11 @@ static void teardown(void)
 static struct model_source_copy publish(size_t peer, enum model_copy_state state)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_source_copy copy = {
-        .node = c.peers[peer].node, .state = state, .position = 1 + peer, .used_wall_ms = WALL_0};
+    struct model_source_copy copy = {.node = c.peers[peer].node,
+                                     .state = state,
+                                     .position = 1 + peer,
+                                     .used_wall_ms = WALL_0,
+                                     .listing = "a"};
     core_source_name(c.peers[peer].core, "shop", DESCRIPTION, copy.name);
     char *body = model_source_copy_encode(&copy);
     write_object(peer, CORE_APPLY, model_source_copy_key(copy.name, copy.node, key), body);
@@ -145,6 +148,26 @@ START_TEST(a_new_namespace_inherits_nothing)
 }
 END_TEST
 
+START_TEST(a_workload_without_replicas_wants_its_source)
+{
+    const struct model_source_copy copy = publish(1, MODEL_COPY_RECEIVING);
+    ck_assert(!core_source_is_wanted(c.peers[1].core, copy.name, DESCRIPTION));
+    deploy(0, 0);
+    ck_assert(core_source_is_wanted(c.peers[1].core, copy.name, DESCRIPTION));
+    ck_assert(!core_source_is_wanted(c.peers[1].core, copy.name, "{}"));
+}
+END_TEST
+
+START_TEST(holders_are_in_the_same_namespace)
+{
+    uint64_t node = 0;
+    const struct model_source_copy copy = publish(1, MODEL_COPY_COMPLETE);
+    ck_assert_uint_eq(core_source_holders(c.peers[2].core, "sho.1.2", &node, 1), 0);
+    ck_assert_uint_eq(core_source_holders(c.peers[2].core, "shop.1.2", &node, 1), 1);
+    ck_assert_uint_eq(node, copy.node);
+}
+END_TEST
+
 START_TEST(invalid_records_are_ignored)
 {
     static const char *const bodies[] = {"[]", "{\"position\":1,\"state\":3}",
@@ -168,6 +191,8 @@ int main(void)
     tcase_add_test(tcase, a_dead_node_keeps_its_complete_copy);
     tcase_add_test(tcase, a_node_that_is_alone_ends_no_download);
     tcase_add_test(tcase, a_new_namespace_inherits_nothing);
+    tcase_add_test(tcase, a_workload_without_replicas_wants_its_source);
+    tcase_add_test(tcase, holders_are_in_the_same_namespace);
     tcase_add_loop_test(tcase, invalid_records_are_ignored, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -2,7 +2,7 @@ image_test_deps = [image_dep, image_private_dep, dirtree_dep, crypto_dep, check_
 image_fixture = static_library('image_fixture', 'image_fixture.c', dependencies: image_test_deps, c_args: gnu_source)
 # Each row is: name, suite. Tests that mount file systems, trace processes or run other tools are integration tests.
 foreach row : [['reference', 'unit'], ['decompress', 'unit'], ['layer', 'unit'], ['load', 'unit'], ['pack', 'unit'], ['pull', 'unit'], ['hostile', 'unit'],
-               ['planted', 'unit'], ['store', 'unit'], ['stream', 'unit'], ['user', 'unit'], ['crash', 'integration'], ['full', 'integration'],
+               ['planted', 'unit'], ['store', 'unit'], ['tree', 'unit'], ['user', 'unit'], ['crash', 'integration'], ['full', 'integration'],
                ['overlay', 'integration'], ['tools', 'integration']]
   test('node/image/' + row[0],
     executable('test_image_' + row[0], 'test_' + row[0] + '.c', link_with: image_fixture, c_args: gnu_source,

@@ -2,13 +2,11 @@
 
 import base64
 import hashlib
-import io
 import json
 import os
 import pathlib
 import subprocess
 import sys
-import tarfile
 import tempfile
 import time
 import unittest
@@ -42,8 +40,9 @@ class Download(unittest.TestCase):
 
     def setUp(self):
         self.log.clear()
-        self.set("fault", "")
-        self.set("names", "")
+        self.store = None  # Each download has an empty one, unless a test sets this.
+        for name in ("fault", "names", "quota", "rate", "region"):
+            self.set(name, "")
 
     def set(self, name, text):
         (self.root / name).write_text(text)
@@ -53,21 +52,30 @@ class Download(unittest.TestCase):
         data = {key: base64.b64encode(value.encode()).decode() for key, value in data.items()}
         attributes = {"url": url, "endpoint": self.server, **attributes}
         environment = {key: value for key, value in os.environ.items() if not key.lower().endswith("_proxy")}
-        return subprocess.run([TOOL, json.dumps(attributes), json.dumps(data), str(scopes)], capture_output=True, env=environment)
+        name = f"sources.shoal.dev/shop.1.{attributes.get('version', 0)}:data"
+        return subprocess.run([TOOL, json.dumps(attributes), json.dumps(data), str(scopes), self.store or self.new_store(), name],
+                              capture_output=True, env=environment)
+
+    def new_store(self):
+        return self.enterContext(tempfile.TemporaryDirectory())
 
     def expect_files(self, files, url, **options):
         result = self.run_tool(url, **options)
-        self.assertEqual((result.returncode, result.stderr.decode()), (0, f"size {sum(map(len, files.values()))}\n"))
-        with tarfile.open(fileobj=io.BytesIO(result.stdout)) as archive:
-            self.assertEqual(archive.next().name, "root")
-            self.assertEqual({m.name[5:]: archive.extractfile(m).read() for m in archive if m.isfile()}, files)
-        return result.stdout
+        self.assertEqual((result.returncode, result.stderr.decode()), (0, ""))
+        tree = pathlib.Path(result.stdout.decode())
+        self.assertEqual({str(path.relative_to(tree)): path.read_bytes() for path in tree.rglob("*") if path.is_file()}, files)
+
+    def make_repository(self, name, count):
+        files = {f"part-{number}": os.urandom(2000) for number in range(count)}
+        (self.root / "org" / name).mkdir()
+        for path, data in files.items():
+            (self.root / "org" / name / path).write_bytes(data)
+        return files
 
     def expect_error(self, pattern, url, **options):
         result = self.run_tool(url, **options)
         self.assertEqual(result.returncode, 3, result.stderr)
         self.assertRegex(result.stderr.decode(), pattern)
-        self.assertFalse(result.stdout.endswith(bytes(1024)))
 
     def credentials_by_port(self, requests_count):
         while len(self.log) < requests_count:  # The server logs a request after it has responded.
@@ -82,16 +90,59 @@ class Download(unittest.TestCase):
         self.expect_error("certificate", self.file, secret={"ca.crt": ""})
         self.expect_error("loopback", self.file, scopes=0)
 
-    def test_all_kinds_of_source_give_the_same_archive(self):
+    def test_all_kinds_of_source_give_the_same_files(self):
         urls = ["hf://org/model", "hf://org/model@refs/pr/1", "hf://org/model@" + source_server.COMMIT,
                 "hf://datasets/org/data", "s3://org/model/"]
-        self.assertEqual(len({self.expect_files(FILES, url) for url in urls}), 1)
+        for url in urls:
+            self.expect_files(FILES, url)
+        self.expect_files({"empty": b""}, self.server + "/org/model/empty")
         self.expect_files(WEIGHTS, "s3://org/model/weights.bin", sha256=SHA256)
         self.expect_error("revision v2: .*404", "hf://org/model@v2")
 
     def test_include(self):
         self.expect_files({name: FILES[name] for name in ("config.json", "onnx/a b+ü&.bin")}, "hf://org/model", include="*.json, onnx/")
         self.expect_error("no file matches", "s3://org/model/", include="*.gguf")
+        self.expect_error('no file matches "typo" in `include`', "hf://org/model", include="*.json,typo")
+
+    def test_exclude(self):
+        self.expect_files(WEIGHTS, "hf://org/model", include="*.bin", exclude="onnx/,*.json")
+        self.expect_error('no file matches "typo" in `exclude`', "hf://org/model", exclude="typo")
+        self.expect_error("no file matches the URL", "hf://org/model", exclude="*")
+
+    def test_files_share_a_few_parallel_connections(self):
+        self.set("rate", "20000")
+        self.expect_files(self.make_repository("many", 40), "hf://org/many")
+        self.assertIn(len({line.split()[-1] for line in self.log if line.startswith(f"{self.ports[1]} /org/many")}), range(2, 9))
+
+    def test_rate_limits_are_obeyed(self):
+        for header in ("RateLimit", "Retry-After"):
+            self.log.clear()
+            self.set("quota", f"2 2 {header}")
+            self.expect_files(self.make_repository(header, 3), "hf://org/" + header)
+            self.assertLessEqual(sum(line.split()[-2] == "429" for line in self.log), 1)
+            self.assertLessEqual(sum(int(line.split()[2]) for line in self.log if header in line), 6000)
+            time.sleep(2 * (header == "RateLimit"))  # Until the window has ended.
+
+    def test_a_revision_reads_only_its_changes(self):
+        for name, url in (("hub", "hf://org/hub"), ("bucket", "s3://org/bucket/")):
+            self.store, files = self.new_store(), self.make_repository(name, 2)
+            self.expect_files(files, url)
+            (self.root / "org" / name / "part-1").write_bytes(bytes(2000))
+            self.expect_files({**files, "part-1": bytes(2000)}, url, version="2")
+            self.assertEqual(sum(f" /org/{name}/part-0 " in line for line in self.log), 1)
+
+    def test_a_file_without_an_etag_is_not_reused(self):
+        self.set("fault", "untagged")
+        self.store = self.new_store()
+        self.expect_files(self.make_repository("untagged", 1), "s3://org/untagged/")
+        (self.root / "org/untagged/part-0").write_bytes(bytes(2000))
+        self.expect_files({"part-0": bytes(2000)}, "s3://org/untagged/")
+
+    def test_the_region_of_a_bucket_is_found(self):
+        self.set("region", "eu-north-1")
+        self.expect_files(FILES, "s3://org/model/", secret={"AWS_ACCESS_KEY_ID": "a"})
+        self.expect_files(WEIGHTS, "s3://org/model/weights.bin", secret={"AWS_ACCESS_KEY_ID": "a"})
+        self.expect_error("region eu-north-1: .*301", "s3://org/model/")
 
     def test_credentials_stay_with_their_server(self):
         self.expect_files(WEIGHTS, "hf://org/private", include="weights.bin", secret={"HF_TOKEN": "secret\n"})
@@ -109,11 +160,11 @@ class Download(unittest.TestCase):
 
     def test_a_lie_is_detected(self):
         self.set("fault", "lie")
-        self.expect_error("config.json: the SHA1 checksum", "hf://org/model")
+        self.expect_error("config.json: the SHA1 checksum", "hf://org/model", include="*.json")
         self.expect_error("weights.bin: the SHA256 checksum", "hf://org/model", include="weights.bin")
-        self.expect_error("config.json: the MD5 checksum", "s3://org/model/")
+        self.expect_error("config.json: the MD5 checksum", "s3://org/model/", include="*.json")
         self.set("fault", "longer")
-        self.expect_error("size is not the expected 2 bytes", "hf://org/model")
+        self.expect_error("size is not the expected 2 bytes", "hf://org/model", include="*.json")
 
     def test_an_interrupted_download_resumes(self):
         self.set("fault", "cut")
@@ -121,7 +172,10 @@ class Download(unittest.TestCase):
         self.set("fault", "change")
         self.expect_error("may have changed", self.file)
         self.set("fault", "die")
-        self.expect_error("cannot resume", self.file, sha256=SHA256)
+        self.store = self.new_store()
+        self.expect_error("closed|TLS", self.file, sha256=SHA256)
+        self.set("fault", "whole")
+        self.expect_files(WEIGHTS, self.file, sha256=SHA256)
 
     def test_unusable_responses(self):
         self.set("fault", "unsized")
@@ -130,13 +184,13 @@ class Download(unittest.TestCase):
         self.expect_error("from HTTPS to HTTP", self.file)
 
     def test_hostile_names(self):
-        for name in ("../x", "a/../../x", "/etc/passwd", "a//b", ".", "a/.wh.b", "a\nb", "x" * 256, "a/" * 600 + "a"):
+        for name in ("../x", "a/../../x", "/etc/passwd", "a//b", ".", "a/" * 300 + "a", "a\nb", "x" * 256, "a/" * 600 + "a"):
             self.set("names", json.dumps([name]))
             self.expect_error("unsafe or repeated", "hf://org/model")
         for names, pattern in ((["a", "b", "a"], "repeated"), (["a/b", "a"], "both a file and"), ([".."], "unsafe")):
             self.set("names", json.dumps(names))
             self.expect_error(pattern, "s3://org/model/")
-        self.expect_error("unsafe", self.server + "/org/%2e%2e")
+        self.expect_error("unsafe", self.server + "/org/%2e%2e?to=" + self.file)
 
 
 unittest.main()

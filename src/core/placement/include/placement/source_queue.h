@@ -17,6 +17,10 @@
 void place_source_plan(const struct model_source_copy *copies, size_t count,
                        const struct model_source_copy *own, struct model_source_plan *ret_plan);
 
+/* Chooses the other nodes whose files were used last, and returns their number. O(n). */
+size_t place_source_holders(const struct model_source_copy *copies, size_t count, uint64_t self,
+                            uint64_t *ret_nodes, size_t nodes_max);
+
 /* Returns true if a node should drop `copies[index]`, given all of its records. O(n). */
 bool place_source_is_expired(const struct model_source_copy *copies, size_t count, size_t index,
                              wall_ms_t now_wall_ms);

@@ -9,8 +9,8 @@
 #define MODEL_SOURCE_COPY_PREFIX "sources.shoal.dev//"
 
 enum model_copy_state {
-    MODEL_COPY_RECEIVING, /* The node is in the queue, and serves `blob` while it grows. */
-    MODEL_COPY_COMPLETE,  /* The data is verified, and `blob` is its digest. */
+    MODEL_COPY_RECEIVING, /* The node is in the queue, and serves its files while they grow. */
+    MODEL_COPY_COMPLETE,  /* The data is verified. */
     MODEL_COPY_FAILED,    /* The node could not read the source. */
 };
 
@@ -20,8 +20,10 @@ struct model_source_copy {
     enum model_copy_state state;
     /* The node's place in the queue. After a failure, the last place that the failure concerns. */
     uint64_t position;
-    char blob[72];       /* Has the form of a digest. */
-    uint64_t size_bytes; /* Until the copy is complete, an estimate or 0. */
+    char blob[72]; /* Identifies the attempt. Has the form of a digest. */
+    /* The ID of the list of files. It is "" until that is known, and for a copy that an earlier
+     * version has stored, which cannot be served. */
+    char listing[72];
     wall_ms_t used_wall_ms;
     char error[400];
     bool avoids_peers; /* They have sent damaged data. This field is not published. */
@@ -41,7 +43,7 @@ bool model_source_copy_is_complete(struct bytes body);
 
 enum model_source_step {
     MODEL_SOURCE_DOWNLOAD, /* Read the source. */
-    MODEL_SOURCE_FOLLOW,   /* Read the blob of `upstream`. */
+    MODEL_SOURCE_FOLLOW,   /* Read the files of `upstream`. */
     MODEL_SOURCE_FAIL,     /* Give up with the error of `upstream`. */
 };
 
@@ -49,8 +51,7 @@ enum model_source_step {
 struct model_source_plan {
     enum model_source_step step;
     struct model_source_copy upstream;
-    struct model_source_copy complete; /* The data to expect. `node` is 0 if no node has it yet. */
-    uint64_t size_bytes;               /* The expected size, or 0. */
+    struct model_source_copy complete; /* The first one. `node` is 0 if there is none. */
     uint64_t position_max;             /* Of all records. */
     bool has_failed;                   /* This node's previous download failed. */
 };

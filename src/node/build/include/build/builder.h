@@ -22,8 +22,8 @@
  *   {"error", "code"}    The build has failed. A reply can have this form too.
  *
  * If the setup has "source", the attributes of a source volume, and optionally "secret", the
- * builder downloads that source instead (docs/adr/0201). It needs no "images", writes the layer to
- * stdout, and sends {"size"} and finally {"done": true} or an error. */
+ * builder downloads that source instead (docs/adr/0201). It needs no "images", serves the
+ * client on stdin (source/download.h), and sends only an error that prevents this. */
 #ifndef SHOAL_BUILD_BUILDER_H
 #define SHOAL_BUILD_BUILDER_H
 

@@ -1,4 +1,4 @@
-/* A blocking HTTP client for worker threads: one request per TCP or TLS connection. Calls are
+/* A blocking HTTP client for worker threads, over TCP or TLS. Calls are
  * bounded by an idle timeout, and return within HTTP_CANCEL_MS after `cancelled` is set. The
  * process must ignore SIGPIPE.
  *
@@ -43,6 +43,7 @@ struct http_request {
      * timeout, so that a server cannot hold it open by trickling data. */
     uint32_t bytes_per_ms_min;
     const atomic_bool *cancelled; /* May be NULL. */
+    bool keeps_alive;             /* Allows `http_again`. */
 };
 #define HTTP_IDLE_TIMEOUT_MS 30000
 
@@ -59,6 +60,9 @@ int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
  * out of scope, or cancellation. */
 int http_begin(const struct http_request *request, struct http_exchange **ret_exchange,
                struct error *error);
+/* Sends another idempotent request over the connection, if the previous response was read to its
+ * end. Returns false if there is no response; only `http_end` may follow then. Accepts NULL. */
+bool http_again(struct http_exchange *exchange, const struct http_request *request);
 int http_status(const struct http_exchange *exchange);
 /* Changes the idle timeout for the body. */
 void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout_ms);

@@ -6,13 +6,15 @@
  *   blobs/sha256/<hex>         manifests, configurations and layers as received
  *   layers/<diff id>/fs        an unpacked overlay lowerdir, with layer.json next to it
  *   layers/lost-<n>/           layers that a restored index lacks, kept while any pod runs
+ *   files/, partial/           the files of source volumes, and unfinished ones (image/tree.h)
  *   pins/<name> -> <image id>  images used by running pods, as dangling symbolic links
  *   tmp/                       unfinished work; emptied on open
  *
- * Everything outside tmp/ is complete and verified by its digest. Blobs are synced before they are
- * moved there, and layers before index.json refers to them; other layers are deleted on open. A
- * crash therefore leaves the old or the new state, plus unreferenced blobs that image_store_gc()
- * removes. Image contents are never used as paths outside the layer being unpacked.
+ * Everything outside tmp/, files/ and partial/ is complete and verified by its digest. Blobs are
+ * synced before they are moved there, and layers before index.json refers to them; other layers are
+ * deleted on open. A crash therefore leaves the old or the new state, plus unreferenced blobs that
+ * image_store_gc() removes. Image contents are never used as paths outside the layer being
+ * unpacked.
  *
  * All functions are thread-safe. Those marked SLOW do file I/O (seconds for a large image) and run
  * one at a time, so call them from a worker and queue at most one. The others take microseconds and

@@ -19,6 +19,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/error.h"
 #include "base/time.h"
 #include "os/space.h"
@@ -58,6 +59,7 @@ struct storage_entry {
     bool is_directory;
     uint64_t size_bytes;
     wall_ms_t modified_ms;
+    struct bytes xml; /* The entry's element, only from s3_parse_listing(). */
 };
 
 struct storage_listing {

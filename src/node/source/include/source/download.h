@@ -1,29 +1,40 @@
-/* Downloads the files of a source volume (model/pod/source_volume.h) and verifies them. It blocks,
- * and trusts neither the description nor the server. The process must ignore SIGPIPE. */
+/* Downloads the files of a source volume (model/pod/source_volume.h). The *downloader* is a process
+ * that contacts the server. It passes a listing and the files (image/tree.h) to its client, which
+ * does not trust it. All calls block, and both processes must ignore SIGPIPE. */
 #ifndef SHOAL_SOURCE_DOWNLOAD_H
 #define SHOAL_SOURCE_DOWNLOAD_H
 
 #include <jansson.h>
-#include <stdint.h>
 
-#include "base/error.h"
-
-#define SOURCE_FILES_MAX 100000
-#define SOURCE_BYTES_MAX ((uint64_t)2 << 40)
+#include "image/tree.h"
 
 struct source_options {
     const json_t *attributes;
-    const json_t *secret;  /* The Secret's `data`, in base64. May be NULL. */
-    unsigned int scopes;   /* The address scopes to allow (base/address_scope.h). */
-    const char *directory; /* The first member of the archive, which holds all files. */
-    int out_fd;
-    /* Reports the total size of the files, once, before their contents are written. */
-    void (*on_size)(uint64_t size_bytes);
+    const json_t *secret; /* The Secret's `data`, in base64. May be NULL. */
+    unsigned int scopes;  /* The address scopes to allow (base/address_scope.h). */
+    int client_fd;        /* A UNIX socket. */
 };
 
-/* Writes the files to `out_fd` as a tar stream, which depends only on their names, order and
- * contents. A file is verified after it is written, so discard the stream after a failure.
- * ERROR_CORRUPT means that the server has sent wrong data or an unusable name. */
-int source_download(const struct source_options *options, struct error *error);
+/* Runs the downloader until the client closes. Returns only errors that it cannot send to it. */
+int source_serve(const struct source_options *options, struct error *error);
+
+struct source_client {
+    int fds[IMAGE_TREE_LANES];
+    size_t count;
+    atomic_uint_fast64_t resume_ms; /* When the server's rate limit ends, in monotonic time. */
+};
+
+/* Connects a zeroed client through the other end of `client_fd`. Close it even after a failure. */
+int source_client_open(struct source_client *client, int fd, struct error *error);
+void source_client_close(struct source_client *client);
+/* Reads the listing. Writes to `sink` at least every IMAGE_TREE_POLL_MS, if only 0 bytes. Fails
+ * with `errnum` EPIPE if the downloader has exited. */
+int source_client_list(struct source_client *client, const struct image_sink *sink,
+                       struct error *error);
+/* Implements `image_tree.read`, after the listing. */
+int source_client_read(struct source_client *client, struct image_tree_transfer *transfer,
+                       struct error *error);
+/* Makes a message that can quote the server safe for terminals. */
+void source_clean_message(struct error *error);
 
 #endif
