@@ -9,6 +9,7 @@ AUTHORIZATION STATUS CLIENT_PORT" for each response. The file DIRECTORY/fault se
     lie       changes the last byte
     cut       closes the connection halfway, unless a range was requested
     change    like cut, and the range has another ETag
+    rclone    like cut, and the range has status 200
     die       closes the connection halfway, and ignores ranges
     longer    sends one more byte
     unsized   sends no Content-Length
@@ -103,10 +104,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         start, stop = (int(wanted[1]), min(size, int(wanted[2] or size) + 1)) if wanted else (0, size)
         if wanted and start >= size:
             return self.respond(416, Content_Range=f"bytes */{size}")
-        end = size // 2 if fault in ("cut", "change", "die") and not wanted and size >= LARGE_BYTES else stop
+        end = size // 2 if fault in ("cut", "rclone", "change", "die") and not wanted and size >= LARGE_BYTES else stop
         etag = None if fault == "untagged" else '"changed"' if fault == "change" and start else f'"{etag_of(path)}"'
         self.close_connection |= end < stop or fault == "unsized"
-        self.respond(206 if wanted else 200, **{
+        self.respond(206 if wanted and fault != "rclone" else 200, **{
             "Content_Length": None if fault == "unsized" else stop - start + (fault == "longer"), "ETag": etag,
             "Content_Range": f"bytes {start}-{stop - 1}/{size}" if wanted else None, **headers})
         with path.open("rb") as file:

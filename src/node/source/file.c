@@ -29,11 +29,17 @@ void source_parse_etag(const char *text, char ret_etag[static SOURCE_ETAG_BYTES]
     (void)snprintf(ret_etag, SOURCE_ETAG_BYTES, "%.*s", is_usable ? (int)length : 0, start);
 }
 
+/* rclone's S3 server sends a range with status 200. */
+static bool is_whole(const struct http_exchange *exchange)
+{
+    return http_status(exchange) == 200 && http_header(exchange, "content-range", 0) == NULL;
+}
+
 /* Returns the size of the whole file, or -1. */
 static int64_t size_of_file(const struct http_exchange *exchange)
 {
     const char *slash = strchr(source_header(exchange, "content-range"), '/');
-    const char *text = http_status(exchange) == 200   ? source_header(exchange, "content-length")
+    const char *text = is_whole(exchange)             ? source_header(exchange, "content-length")
                        : slash != NULL                ? slash + 1
                        : http_status(exchange) == 416 ? "0"
                                                       : "";
@@ -70,13 +76,13 @@ static int check_response(const struct source_file *file, const struct http_exch
 {
     char etag[SOURCE_ETAG_BYTES], expected[48];
     source_parse_etag(source_header(exchange, "etag"), etag);
-    (void)snprintf(expected, sizeof(expected), "bytes %s", range != NULL ? range : "");
+    (void)snprintf(expected, sizeof(expected), "bytes %s", range != NULL ? range : "0-");
     if (file->checksum[0] == '\0' &&
         (file->etag[0] != '\0' ? strcmp(etag, file->etag) != 0 : range != NULL))
         return error_set(error, ERROR_CORRUPT, "the file may have changed during the download");
     if (size_of_file(exchange) >= 0 && size_of_file(exchange) != file->size_bytes)
         return fail_with_size(file, error);
-    return http_status(exchange) == 200 ||
+    return is_whole(exchange) ||
                    string_has_prefix(source_header(exchange, "content-range"), expected)
                ? 0
                : error_set(error, ERROR_CORRUPT, "the server sent another range");
@@ -95,7 +101,7 @@ static int send_rest(struct source_lane *lane, const struct source_file *file, u
     if (source_get(lane, buf_text(&url), range, ret_exchange, error) < 0 ||
         check_response(file, *ret_exchange, range, error) < 0)
         return -1;
-    if (http_status(*ret_exchange) == 200)
+    if (is_whole(*ret_exchange))
         at_bytes = 0;
     while (http_read(*ret_exchange, &piece, error) == 0) {
         if (piece.size_bytes == 0)

@@ -167,8 +167,9 @@ class Download(unittest.TestCase):
         self.expect_error("size is not the expected 2 bytes", "hf://org/model", include="*.json")
 
     def test_an_interrupted_download_resumes(self):
-        self.set("fault", "cut")
-        self.expect_files(WEIGHTS, self.file)
+        for fault in ("cut", "rclone"):
+            self.set("fault", fault)
+            self.expect_files(WEIGHTS, self.file)
         self.set("fault", "change")
         self.expect_error("may have changed", self.file)
         self.set("fault", "die")
