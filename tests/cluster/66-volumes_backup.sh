@@ -146,7 +146,7 @@ YAML
     machine_exec m1 shoal uncordon m2
 }
 
-_m2_has_a_replica() { machine_exec m1 shoal get pvc -o json | grep -q instantMs && grep -rqs --include diary start "$(data_of m2)/volumes"; }
+_m2_has_a_replica() { machine_exec m1 shoal get pvc -o json | grep instantMs >/dev/null && grep -rqs --include diary start "$(data_of m2)/volumes"; }
 
 case_a_new_stateful_set_waits_for_the_replica_of_a_lost_one() {
     local name volume

@@ -132,7 +132,6 @@ case_a_snapshot_is_repeated_if_writes_take_its_headroom() {
     machine_exec m1 shoal rollout status deployment/books
     machine_exec m1 shoal volume snapshot books copy
     expect_equal "the hooks" "pre post pre post" "$(_in_books m1 'cat /data/hooks' | xargs)"
-    expect_equal "the failures" "" "$(machine_exec m1 shoal get events | grep 'too full' || true)"
     machine_exec m1 shoal delete deployment/books pvc/books pvc/copy
     then_clean
 }

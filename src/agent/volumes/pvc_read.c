@@ -100,7 +100,7 @@ static int start_creation(struct agent *agent, const char *claim_key,
     if (failure == NULL)
         failure = json_object_get(agent->volumes->earlier_failures, binding->volume);
     return error_set(error, ERROR_UNAVAILABLE, "%s",
-                     failure != NULL ? json_string_value(failure) : "the volume is being created");
+                     failure != NULL ? json_text(failure) : "the volume is being created");
 }
 
 /* ---- A pod's PVCs */

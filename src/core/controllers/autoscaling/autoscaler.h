@@ -35,7 +35,7 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
 /* wake.c: updates `workload->yielding`, and lowers the count of a model that has yielded. */
 void autoscaler_follow_model(const struct reconcile_context *ctx,
                              struct control_workload *workload);
-/* wake.c: if the key is an autoscaler's, schedules the workloads that it may make models. */
+/* wake.c: schedules the workloads that the autoscaler at `key` may make models. */
 void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 /* wake.c: deletes a decision of 0 that the autoscaler made for an object that `reference` no longer
  * names, because nothing could wake that object. Returns true if it has written. */

@@ -174,8 +174,7 @@ void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
-    if (model_key_kind(key) != &model_kind_horizontalpodautoscaler ||
-        !model_key_parse(key, &parsed))
+    if (!model_key_parse(key, &parsed))
         return;
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);

@@ -219,7 +219,8 @@ void control_object_written(struct control *control, const struct store *store, 
     }
     owned_note(&control->tasks, key, object);
     readiness_key_changed(control, key, now.boot_ms);
-    autoscaler_changed(control, key, now.boot_ms);
+    if (model_key_kind(key) == object_controller_autoscaler.kind)
+        autoscaler_changed(control, key, now.boot_ms);
     if (model_decision_target(key, target)) {
         workloads_rescaled(control, target, now.boot_ms);
         mark_key(&marking, target);
