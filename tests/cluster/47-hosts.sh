@@ -123,6 +123,23 @@ with open("/var/lib/shoal/state.mdb", "r+b") as file:
     discard_cluster
 }
 
+_reinstall() { # MACHINE
+    machine_signal "$1" agent TERM
+    await 10 _machine_has_no_agent "$1"
+    machine_exec "$1" rm /var/lib/shoal/state.mdb
+    cluster_agent_start "$1"
+    expect_soon 30 "its earlier identity" grep -E 'member .* -> dead' "$(machine_log "$1")"
+}
+
+case_an_earlier_identity_is_neither_a_peer_nor_a_rival_for_the_name() {
+    given_disposable_cluster
+    _reinstall m2
+    expect_soon_match 30 "one entry for the machine" '^1$' machine_exec m1 grep -c "^$(machine_address m2):" /var/lib/shoal/peers
+    _restart_as m2 other
+    expect_soon_match 20 "the first name" '^m2$' \
+        machine_exec m2 shoal get node other -o 'jsonpath={.metadata.labels.shoal\.dev/first-name}'
+}
+
 _set_clock_offset() { # SECONDS
     machine_exec m1 /usr/bin/python3 -c 'import os, struct, sys
 os.write(os.open("/etc/shoal/clock-offset", os.O_WRONLY | os.O_CREAT), struct.pack("q", int(sys.argv[1])))' "$1"

@@ -47,8 +47,9 @@ static struct bytes first_name_of(const struct wire_member *record)
 struct stored_names {
     uint64_t node;
     char last[WIRE_MEMBER_NAME_BYTES_MAX + 1], first[WIRE_MEMBER_NAME_BYTES_MAX + 1];
+    struct wire_address address;
     bool has_records;
-    bool is_shared; /* Another record has the same first name. This takes a second pass. */
+    bool is_shared; /* Another machine has the same first name. This takes a second pass. */
 };
 
 static bool note_names(void *context, struct bytes key, struct bytes value)
@@ -66,8 +67,13 @@ static bool note_names(void *context, struct bytes key, struct bytes value)
                        (const char *)record.name.data);
         (void)snprintf(names->first, sizeof(names->first), "%.*s", (int)first.size_bytes,
                        (const char *)first.data);
+        names->address = record.address;
     } else if (first.size_bytes > 0 && bytes_equal_string(first, names->first)) {
-        names->is_shared = true;
+        /* A record with the same address is an earlier identity of this machine. */
+        names->is_shared |=
+            record.status != WIRE_MEMBER_STATUS_LEFT &&
+            (record.address.port != names->address.port ||
+             memcmp(record.address.ip, names->address.ip, sizeof(record.address.ip)) != 0);
     }
     wire_arena_fini(&arena);
     return true;

@@ -98,7 +98,7 @@ static bool list_member(void *context, const struct core_member *member)
     struct address address = {.port = member->record->address.port};
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
     if (listing->count < PEER_FILE_PEERS_MAX && !member->self && !member->banned &&
-        member->status != CORE_MEMBER_LEFT &&
+        !member->superseded && member->status != CORE_MEMBER_LEFT &&
         (member->status == CORE_MEMBER_DEAD) == listing->wants_dead &&
         !address_equal(&address, &listing->agent->advertise)) {
         buf_printf(&listing->text, "%s\n", address_format(&address, text));
