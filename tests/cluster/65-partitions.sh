@@ -13,6 +13,11 @@ put_namespace() {
 }
 # held_config_map FINALIZER
 held_config_map() { say "{apiVersion: v1, kind: ConfigMap, metadata: {name: held, finalizers: [$1]}}"; }
+# root_workload NAME TAG
+root_workload() {
+    say "{apiVersion: apps/v1, kind: Deployment, metadata: {name: $1, namespace: trusted}, spec: {replicas: 0, selector: {matchLabels: {a: $1}},
+        template: {metadata: {labels: {a: $1}}, spec: {hostPID: true, containers: [{name: main, image: 'shoal.example/busybox:$2'}]}}}}"
+}
 # note VIA NAME: prints the namespace's note, or nothing if the namespace does not exist there.
 note() { machine_exec "$1" shoal get namespace "$2" -o json 2>/dev/null | jq -r '.metadata.annotations.note'; }
 
@@ -76,6 +81,8 @@ case_both_sides_of_a_partition_work_and_become_one() {
     await_ready m1 10
     put_namespace m1 doomed 'before'
     put_namespace m1 shared 'before'
+    put_namespace m1 trusted 'before'
+    root_workload old 1 | machine_exec m1 shoal apply -f -
     held_config_map example.com/hold | machine_exec m1 shoal apply -f -
     machine_exec m1 shoal delete configmap held --wait=false
     expect_soon 10 "all have it" eval '[[ $(note m5 doomed) == before && $(note m5 shared) == before ]]'
@@ -113,6 +120,13 @@ case_both_sides_of_a_partition_work_and_become_one() {
     expect_fail 1 machine_exec m1 shoal apply -f - <<<"{apiVersion: batch/v1, kind: Job, metadata: {name: once}, spec: {backoffLimit: 0,
         template: {spec: {restartPolicy: Never, containers: [{name: main, image: 'shoal.example/busybox:1'}]}}}}"
     expect_match "a Job without retries" "majority of the voters" "$output"
+    # The majority may have confined the namespace, and admitted a tenant.
+    expect_fail 1 machine_exec m1 shoal apply -f - <<<"$(root_workload new 1)"
+    expect_match "a new privilege" "majority of the voters" "$output"
+    expect_fail 1 machine_exec m1 shoal apply -f - <<<"{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: wide},
+        roleRef: {kind: ClusterRole, name: view}, subjects: [{kind: ServiceAccount, namespace: trusted, name: default}]}"
+    expect_match "rights outside a namespace" "majority of the voters" "$output"
+    root_workload old 2 | machine_exec m1 shoal apply -f -
     held_config_map '' | machine_exec m4 shoal apply -f -
     machine_exec m4 shoal delete namespace doomed
     put_namespace m1 doomed 'edited after its deletion'
@@ -141,7 +155,7 @@ case_both_sides_of_a_partition_work_and_become_one() {
     expect_equal "what was deleted, on the side that edited it" '' "$(note m1 doomed)"
     (($(conflicts_lost) >= before + 2)) || fail "losers are not reported: $before before, $(conflicts_lost) now"
     grep -q 'ConflictLost: the write of namespaces//\?shared' "$(machine_dir m1)"/../*/log/agent.log || fail "no log names the loser"
-    then_namespaces_deleted only-left only-right shared made-twice
+    then_namespaces_deleted only-left only-right trusted shared made-twice
     then_deleted web
 }
 

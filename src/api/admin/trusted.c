@@ -28,7 +28,8 @@ static void add_trusted_subject(void *context, struct rbac_subject subject, cons
 {
     const struct trusted_listing *listing = context;
     add_trusted(listing, subject.name, binding,
-                trust_is_tenant_subject(listing->api, listing->scope, subject));
+                trust_is_tenant_subject(listing->api, listing->scope, subject) ||
+                    trust_is_idle_account(listing->api, listing->scope, subject));
 }
 
 static void add_trusted_writers(struct trusted_listing *listing)

@@ -208,6 +208,40 @@ bool trust_excludes_tenants(struct api *api, const char *namespace_name)
 
 /* ---- Tenants */
 
+struct account_search {
+    const char *name; /* NULL for any account. */
+    bool is_found;
+};
+
+static bool find_account_workload(void *context, const struct core_object *object)
+{
+    struct account_search *search = context;
+    char name[MODEL_KEY_TEXT_BYTES_MAX];
+    struct bytes pod = object->body;
+    const char *const *key = model_key_kind(object->key)->pod_keys;
+    for (; key != NULL && *key != NULL; key++)
+        pod = slice_member(pod, *key);
+    const bool has_name =
+        slice_text(slice_member(slice_from_member(pod, "spec"), "serviceAccountName"), name,
+                   sizeof(name)) &&
+        name[0] != '\0';
+    if (search->name == NULL || strcmp(search->name, has_name ? name : "default") == 0)
+        search->is_found = true;
+    return !search->is_found;
+}
+
+bool trust_is_idle_account(struct api *api, const char *namespace_name, struct rbac_subject subject)
+{
+    char home[SUBJECT_HOME_BYTES];
+    if (!subject_home(subject, home) || strcmp(home, namespace_name) != 0 ||
+        rbac_index_find_outside(api, subject.name) != NULL)
+        return false;
+    struct account_search search = {
+        .name = subject.kind == RBAC_USER ? strrchr(subject.name, ':') + 1 : NULL};
+    trust_each_workload(api, home, find_account_workload, &search);
+    return !search.is_found;
+}
+
 /* Charts bind roles to the components of Kubernetes, whose names no user of Shoal can have. */
 bool trust_is_tenant_subject(struct api *api, const char *namespace_name,
                              struct rbac_subject subject)
@@ -287,7 +321,8 @@ static bool is_trusted_account(struct api *api, const struct access_user *user,
 {
     char home[SUBJECT_HOME_BYTES];
     buf_auto_t who = BUF_INIT;
-    return subject_home((struct rbac_subject){RBAC_USER, user->name}, home) &&
+    const struct rbac_subject subject = {RBAC_USER, user->name};
+    return subject_home(subject, home) && !trust_is_idle_account(api, namespace_name, subject) &&
            ((user->namespace_name[0] == '\0' && rbac_index_find_outside(api, user->name) != NULL) ||
             trust_is_granted(api, home) ||
             (strcmp(home, namespace_name) == 0 && !trust_find_tenant(api, home, &who)));

@@ -13,6 +13,7 @@
 #define TRUST_LABEL_KEY MODEL_POD_SECURITY_PREFIX "enforce"
 #define TRUST_LABEL     TRUST_LABEL_KEY "=privileged"
 #define HELM_RELEASE    "meta.helm.sh/release-name"
+#define HELM_HOOK       "helm.sh/hook"
 /* A format that takes the namespace. */
 #define TRUST_REMEDY                                                                               \
     "use another namespace, or trust everyone who can write in this one with root access to the "  \
@@ -44,6 +45,10 @@ bool trust_excludes_tenants(struct api *api, const char *namespace_name);
 /* Returns true if a RoleBinding of the namespace would make the subject a tenant. */
 bool trust_is_tenant_subject(struct api *api, const char *namespace_name,
                              struct rbac_subject subject);
+/* Returns true for an account of the namespace that has no workload, and no rights outside it.
+ * Whoever acts as it has been given a token, and counts as a tenant. O(its workloads). */
+bool trust_is_idle_account(struct api *api, const char *namespace_name,
+                           struct rbac_subject subject);
 /* Returns true if the action is more than viewing, and the user may not take it everywhere. */
 bool trust_is_local_write(struct api *api, const struct access_user *user,
                           const struct access_attrs *attrs);
@@ -73,6 +78,8 @@ bool trust_allows_privilege(struct api_request *request, const char *namespace_n
 bool trust_allows_writer(struct api_request *request, const char *namespace_name, const char *who);
 /* Returns true if a ClusterRoleBinding names the subject, and gives it write access. */
 bool trust_writes_everywhere(struct api *api, struct rbac_subject subject);
+/* A minority does not know whether the majority has confined a namespace, or admitted a tenant. */
+void trust_require_majority(struct api_request *request);
 void trust_note_usage(struct api_request *request, const char *namespace_name,
                       enum trust_usage usage);
 /* Returns true if the request has a usage to record. Otherwise warns of what it has recorded. */

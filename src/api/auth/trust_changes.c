@@ -2,10 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/token.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "kinds/implicit.h"
 #include "lookup/lookup.h"
@@ -21,6 +19,7 @@
 #include "shoal/quarantine.h"
 #include "subjects.h"
 #include "trust.h"
+#include "write/stages.h"
 
 /* A binding that is older than this is not part of the manifests that are being applied. */
 #define INSTALLATION_MS_MAX 600000
@@ -28,6 +27,14 @@
 #define SURVEY_PAUSE_MS     2000
 
 /* ---- Recording the usage */
+
+void trust_require_majority(struct api_request *request)
+{
+    if (request->write == NULL)
+        return;
+    request->write->core_request.allows_minority = false;
+    request->write->core_request.commit = CORE_COMMIT_COORDINATED;
+}
 
 void trust_note_usage(struct api_request *request, const char *namespace_name,
                       enum trust_usage usage)
@@ -158,27 +165,13 @@ struct earlier_search {
     const char *namespace_name;
     struct bytes body; /* Of the object that brings the privilege. */
     json_t *named;     /* The set of subjects to which that object itself gives rights. */
-    json_t *used;      /* The set of accounts and groups of which someone may have a token. */
     struct buf *who;
 };
 
-static void note_used_account(const struct earlier_search *search, struct bytes name)
-{
-    json_auto_t *account = slice_parse(name);
-    json_auto_t *user = json_sprintf(TOKEN_ACCOUNT "%s:%s", search->namespace_name,
-                                     account != NULL ? json_text(account) : "default");
-    (void)json_object_set_new(search->used, json_text(user), json_true());
-}
-
 /* An author is also the only trace of a tenant who left before the Namespace recorded them. */
-static bool note_workload_account(void *context, const struct core_object *object)
+static bool find_author(void *context, const struct core_object *object)
 {
     const struct earlier_search *search = context;
-    struct bytes pod = object->body;
-    const char *const *key = model_key_kind(object->key)->pod_keys;
-    for (; key != NULL && *key != NULL; key++)
-        pod = slice_member(pod, *key);
-    note_used_account(search, slice_member(slice_from_member(pod, "spec"), "serviceAccountName"));
     if (search->who->size_bytes == 0 &&
         slice_annotation(object->body, MODEL_ANNOTATION_AUTHORS).size_bytes > 0)
         buf_printf(search->who, "those who wrote %s", object->key);
@@ -196,7 +189,8 @@ bool trust_writes_everywhere(struct api *api, struct rbac_subject subject)
     return rbac_index_any_role(api, (struct rbac_subjects){&subject, 1}, "", role_writes, NULL);
 }
 
-/* An account belongs to the same installation if Helm says so, or if it is new and unused. */
+/* An account belongs to the same installation if Helm says so, or if it is new and idle. Helm does
+ * not name the release in a hook. A binding that has authors proves nothing. */
 static void find_earlier_account(void *context, struct rbac_subject subject, const char *key)
 {
     const struct earlier_search *search = context;
@@ -205,20 +199,20 @@ static void find_earlier_account(void *context, struct rbac_subject subject, con
     char home[SUBJECT_HOME_BYTES];
     struct core_object binding;
     if (search->who->size_bytes > 0 || !subject_home(subject, home) ||
-        !core_object(api->host.core, key, &binding) ||
-
-        trust_writes_everywhere(api, subject))
+        !core_object(api->host.core, key, &binding) || trust_writes_everywhere(api, subject))
         return;
     const bool has_tokens = trust_of(api, home).usage == USED_BY_TOKENS;
-    const bool is_of_chart = release.size_bytes > 0 &&
-                             (bytes_equal(release, slice_annotation(binding.body, HELM_RELEASE)) ||
-                              slice_annotation(binding.body, "helm.sh/hook").size_bytes > 0);
-    const bool is_used = strcmp(home, search->namespace_name) != 0 || has_tokens ||
-                         json_object_get(search->used, subject.name) != NULL ||
-                         (subject.kind == RBAC_GROUP && json_object_size(search->used) > 0);
-    const bool is_named = !has_tokens && json_object_get(search->named, subject.name) != NULL;
-    if (!is_of_chart && !is_named &&
-        (is_used || binding.created_wall_ms + INSTALLATION_MS_MAX < api_now(api).wall_ms))
+    const bool is_of_chart =
+        slice_annotation(binding.body, HELM_HOOK).size_bytes > 0
+            ? release.size_bytes > 0 || slice_annotation(search->body, HELM_HOOK).size_bytes > 0
+            : release.size_bytes > 0 &&
+                  bytes_equal(release, slice_annotation(binding.body, HELM_RELEASE));
+    const bool is_new = binding.created_wall_ms + INSTALLATION_MS_MAX >= api_now(api).wall_ms;
+    const bool belongs =
+        is_of_chart ||
+        (!has_tokens && (json_object_get(search->named, subject.name) != NULL ||
+                         (is_new && trust_is_idle_account(api, search->namespace_name, subject))));
+    if (!belongs || slice_annotation(binding.body, MODEL_ANNOTATION_AUTHORS).size_bytes > 0)
         buf_printf(search->who, "%.400s, through %s", subject.name, key);
 }
 
@@ -226,14 +220,14 @@ static bool find_earlier_writer(struct api *api, const char *namespace_name,
                                 const struct model_object *object, struct buf *who)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    json_auto_t *named = json_object(), *used = json_object();
+    json_auto_t *named = json_object();
     json_auto_t *subjects = slice_parse(slice_member(body, "subjects"));
-    struct earlier_search search = {api, namespace_name, body, named, used, who};
+    struct earlier_search search = {api, namespace_name, body, named, who};
     buf_auto_t name = BUF_INIT;
     JSON_ARRAY_FOREACH (subject, subjects)
         (void)json_object_set_new(
             named, subject_read(subject, object->key.namespace_name, &name).name, json_true());
-    trust_each_workload(api, namespace_name, note_workload_account, &search);
+    trust_each_workload(api, namespace_name, find_author, &search);
     if (trust_find_privilege(api, namespace_name) == NULL) /* Otherwise they are trusted already. */
         rbac_index_each_writer(api, namespace_name, find_earlier_account, &search);
     return who->size_bytes > 0;
@@ -280,8 +274,16 @@ bool trust_allows_pods(struct api_request *request, const struct model_object *o
     const char *name = object->key.namespace_name;
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     buf_auto_t reason = BUF_INIT, options = BUF_INIT, ignored = BUF_INIT;
-    if (trust_excess(request->api, name, body, &reason, &options) == MODEL_EXCESS_NONE)
+    struct core_object stored;
+    const enum model_excess excess = trust_excess(request->api, name, body, &reason, &options);
+    if (excess == MODEL_EXCESS_NONE)
         return true;
+    /* A stored privilege keeps tenants out, unless the majority changes it, and that change wins.
+     */
+    if (!lookup_object(request->api->host.core, model_kind_info(object->key.kind), name,
+                       object->key.name, &stored) ||
+        trust_excess(request->api, name, stored.body, &ignored, NULL) < excess)
+        trust_require_majority(request);
     if (model_excess_of(body, &(struct model_grants){.allows = grant_anything}, &ignored) ==
         MODEL_EXCESS_NONE)
         buf_printf(&reason, " (`shoal access grant %s%s` allows only that)", name,
@@ -299,12 +301,13 @@ bool trust_allows_writer(struct api_request *request, const char *namespace_name
                    who);
     } else if (trust_excludes_tenants(request->api, namespace_name)) {
         const char *key = trust_find_privilege(request->api, namespace_name);
-        respond_failure(request, 403, "Forbidden", NULL,
-                        "write access for %.200s is forbidden: namespace %s is trusted with the "
-                        "nodes (%s); " TRUST_REMEDY,
-                        who, namespace_name,
-                        key != NULL ? key : "the label " TRUST_LABEL_KEY "=baseline ends that",
-                        namespace_name);
+        respond_failure(
+            request, 403, "Forbidden", NULL,
+            "write access for %.200s is forbidden: namespace %s is trusted with the "
+            "nodes (%s); " TRUST_REMEDY,
+            who, namespace_name,
+            key != NULL ? key : "adding the label " TRUST_LABEL_KEY "=baseline anew ends that",
+            namespace_name);
         return false;
     } else {
         if (trust_of(request->api, namespace_name).has_label)

@@ -82,6 +82,8 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
                                request, home, object,
                                "it gives service accounts permissions outside their namespace"))
             return false;
+        if (needs_trust)
+            trust_require_majority(request);
         if (is_foreign && !needs_trust && warning.size_bytes == 0)
             buf_printf(&warning, "whoever can create pods in namespace %s gains these permissions",
                        home);

@@ -72,9 +72,7 @@ static bool may_change_trust(struct api_request *request, const struct model_obj
     const bool advances = is.usage > was.usage && !is.has_label;
     if (is.has_label == was.has_label && is.usage <= was.usage)
         return true;
-    /* An apply on the minority's side would not see a tenant that the majority has admitted. */
-    request->write->core_request.allows_minority = false;
-    request->write->core_request.commit = CORE_COMMIT_COORDINATED;
+    trust_require_majority(request);
     if (!access_is_owner(&request->user)) {
         respond_failure(request, 403, "Forbidden", NULL,
                         "namespaces \"%s\" is forbidden: only a cluster administrator can change "

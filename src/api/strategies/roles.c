@@ -336,6 +336,39 @@ bool escalation_allows_binding(struct api_request *request, const struct model_o
            fits_rbac_limit(request, object) && subjects_admit(request, object, binding, power);
 }
 
+struct role_bindings {
+    const char *name;
+    json_t *items;
+};
+
+static bool collect_role_binding(void *context, const struct core_object *object)
+{
+    const struct role_bindings *bindings = context;
+    json_auto_t *binding = model_body_parse(object->body);
+    if (strcmp(field_text(binding, "roleRef.name"), bindings->name) == 0)
+        (void)json_array_append(bindings->items, binding);
+    return true;
+}
+
+/* Widening a ClusterRole is like binding it. Pods that are running would gain its rights at once.
+ */
+static bool bindings_allow_power(struct api_request *request, const struct model_object *object,
+                                 enum rules_power power)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *items = json_array();
+    rbac_index_refresh(request->api);
+    const struct rbac_role *stored = rbac_index_cluster_role(request->api, object->key.name);
+    if (stored == NULL || stored->power < power)
+        core_each_object(request->api->host.core,
+                         model_key_prefix(&model_kind_clusterrolebinding, "", prefix),
+                         collect_role_binding, &(struct role_bindings){object->key.name, items});
+    JSON_ARRAY_FOREACH (binding, items)
+        if (!subjects_admit(request, object, binding, power))
+            return false;
+    return true;
+}
+
 bool escalation_allows_role(struct api_request *request, const struct model_object *object)
 {
     const struct model_key *key = &object->key;
@@ -348,5 +381,8 @@ bool escalation_allows_role(struct api_request *request, const struct model_obje
         may(request, "escalate", model_kind_info(key->kind), key->namespace_name, key->name)
             ? holds_reserved_rules(request, key, &role)
             : holds_role(request, key, &role, "the verb \"escalate\"");
-    return allowed && fits_rbac_limit(request, object);
+    return allowed && fits_rbac_limit(request, object) &&
+           (key->namespace_name[0] != '\0' ||
+            bindings_allow_power(request, object,
+                                 aggregates ? RULES_READ : rules_power_of(role.rules)));
 }

@@ -110,7 +110,7 @@ static void issue_token(struct api_request *request, const struct resource_path 
     }
     if (trust_is_granted(request->api, path->namespace_name))
         respond_warning(request, "the namespace is trusted with the nodes: a token that can write "
-                                 "in it gives root access to them");
+                                 "in it gives root access to them; see `shoal access list`");
     access_log(request, "token", path->name);
     json_t *response = present_request(&claims, spec, buf_text(&token));
     respond_json(request, 201, managed_response(request, spec, response));

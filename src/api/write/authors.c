@@ -1,7 +1,7 @@
 #include "authors.h"
 
 #include "auth/authorize.h"
-#include "auth/rbac_index.h"
+#include "auth/trust.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "model/encoding/json_parser.h"
@@ -28,6 +28,11 @@ static struct bytes authored_part(const struct model_kind_info *kind, struct byt
     for (const char *const *key = kind->pod_keys; *key != NULL; key++)
         body = slice_member(body, *key);
     return body;
+}
+
+static bool annotation_differs(struct bytes before, struct bytes after, const char *key)
+{
+    return !bytes_equal(slice_annotation(before, key), slice_annotation(after, key));
 }
 
 static void add_author(struct buf *authors, const char *name)
@@ -62,15 +67,17 @@ bool authors_record(struct write *write)
         return true;
     const bool exists = write->core_request.verb != CORE_CREATE &&
                         core_object(write->api->host.core, write->key, &stored);
-    /* The pod of a workload is not stored. Only the people
-     * who leave one behind are of interest. */
+    /* The pod of a workload is not stored. Only people who leave a pod behind are listed. */
     if (kind->standalone && !exists &&
         ((write->core_request.verb != CORE_CREATE && write->config == NULL) || !is_person))
         return true;
     json_auto_t *given = slice_parse(slice_annotation(after, MODEL_ANNOTATION_AUTHORS));
     json_auto_t *earlier = slice_parse(slice_annotation(stored.body, MODEL_ANNOTATION_AUTHORS));
+    /* Helm's annotations decide whether the accounts in a binding are trusted with a chart. */
     const bool changes =
-        !exists || !slice_equal(authored_part(kind, stored.body), authored_part(kind, after));
+        !exists || !slice_equal(authored_part(kind, stored.body), authored_part(kind, after)) ||
+        annotation_differs(stored.body, after, HELM_RELEASE) ||
+        annotation_differs(stored.body, after, HELM_HOOK);
     const bool is_trusted = is_unlisted(write->api, &request->user);
     if (is_trusted && !exists)
         return true;

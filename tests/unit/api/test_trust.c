@@ -269,13 +269,74 @@ START_TEST(an_earlier_account_gains_nothing)
 }
 END_TEST
 
+/* The account seems to be part of the installation, or it comes later. */
+START_TEST(an_account_that_runs_no_workload_is_a_tenant)
+{
+    if (_i == 1)
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    if (_i > 0)
+        post(owner, PODS, ROOT, 201);
+    post(owner, BINDINGS, BINDING("edit", ROBOT), 201);
+    post(owner, PODS, ROOT, 201);
+    if (_i != 1)
+        obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    post(robot, PODS, ROOT, 403);
+    post(robot, MAPS, ANY, 403);
+    call(robot, "", "GET", DEFAULT "/secrets", "", 403);
+    call(robot, "", "GET", PODS, "", 200);
+    call(owner, "", "GET", ACCESS, "", 200);
+    SAYS("\"suspended\":true");
+    if (_i == 0)
+        patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    else
+        post(owner, PODS,
+             _i == 1 ? POD("'serviceAccountName':'robot',") : POD("'serviceAccount':'robot',"),
+             201);
+    post(robot, PODS, ROOT, 201);
+}
+END_TEST
+
+#define OF_CHART "{'metadata':{'name':'edit','annotations':{'meta.helm.sh/release-name':'a'}}"
+#define OF_HOOK  "{'metadata':{'name':'edit','annotations':{'helm.sh/hook':'pre-install'}}"
+#define HAS_ROOT ",'spec':{'hostPID':true," CONTAINER("main", "") "}}"
+
+START_TEST(an_earlier_account_cannot_pose_as_part_of_a_chart)
+{
+    post(owner, BINDINGS, BINDING("admin", ROBOT), 201);
+    post(owner, PODS, POD("'serviceAccountName':'robot',"), 201);
+    obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
+    patch(robot, BINDINGS "/admin",
+          _i == 0 ? "{'metadata':{'annotations':{'helm.sh/hook':'x'}}}"
+                  : "{'metadata':{'annotations':{'meta.helm.sh/release-name':'a'}}}",
+          200);
+    post(owner, PODS, OF_CHART HAS_ROOT, 403);
+}
+END_TEST
+
+START_TEST(a_wider_cluster_role_is_checked_like_its_bindings)
+{
+#define RULES(verb)                                                                                \
+    "{'metadata':{'name':'r'},'rules':[{'apiGroups':['*'],'resources':['*'],'verbs':['" verb "']}" \
+    "]}"
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(owner, RBAC "/clusterroles", RULES("use"), 201);
+    post(owner, EVERYWHERE, BINDING("r", GROUP), 201);
+    patch(owner, RBAC "/clusterroles/r", RULES("get"), 403);
+    SAYS("other writers");
+    call(owner, "", "DELETE", RBAC "/clusterroles/r", "", 200);
+    post(owner, RBAC "/clusterroles", RULES("get"), 403);
+    patch(owner, EVERYWHERE "/r", BINDING("r", USER), 200);
+    post(owner, RBAC "/clusterroles", RULES("create"), 201);
+    WARNS("cluster-wide write access");
+}
+END_TEST
+
 START_TEST(the_accounts_of_a_chart_are_trusted_with_it)
 {
-#define OF_CHART "{'metadata':{'name':'edit','annotations':{'meta.helm.sh/release-name':'a'}}"
     post(owner, BINDINGS, BINDING("edit", ROBOT), 201);
-    patch(owner, BINDINGS "/edit", OF_CHART "}", 200);
+    patch(owner, BINDINGS "/edit", _i == 0 ? OF_CHART "}" : OF_HOOK "}", 200);
     post(owner, PODS, POD("'serviceAccountName':'robot',"), 201);
-    post(owner, PODS, OF_CHART ",'spec':{'hostPID':true," CONTAINER("main", "") "}}", 201);
+    post(owner, PODS, _i < 2 ? OF_CHART HAS_ROOT : OF_HOOK HAS_ROOT, 201);
     obtain(NULL, ACCOUNTS "/robot/token", "{}", robot);
     WARNS("trusted with the nodes");
     post(robot, PODS, ROOT, 201);
@@ -287,7 +348,8 @@ START_TEST(only_an_administrator_changes_trust)
     obtain(owner, ACCESS, "{'name':'tenant','role':'edit'}", editor);
     WARNS("cluster-wide write access");
     post(owner, RBAC "/clusterroles",
-         "{'metadata':{'name':'n'},'rules':[{'apiGroups':['*'],'resources':['namespaces','"
+         "{'metadata':{'name':'n'},'rules':[{'apiGroups':['*'],'resources':['namespaces','*/"
+         "status','*/finalize','"
          "clusterrolebindings'],'verbs':['*']}]}",
          201);
     post(owner, EVERYWHERE, BINDING("n", USER), 201);
@@ -296,6 +358,9 @@ START_TEST(only_an_administrator_changes_trust)
     post(editor, PODS, ROOT, 403);
     post(editor, EVERYWHERE, BINDING("view", ROBOT), 403);
     patch(editor, DEFAULT, LEVEL("'privileged'"), 403);
+    patch(editor, DEFAULT "/status", LEVEL("'privileged'"), 403);
+    call(editor, "", "PUT", DEFAULT "/finalize", LEVEL("'privileged'"), 200);
+    post(editor, PODS, ROOT, 403);
     patch(editor, DEFAULT, USED_BY("'administrators'"), 403);
     post(owner, PODS, ROOT, 201);
     post(editor, PODS, ROOT, 201);
@@ -441,7 +506,10 @@ int main(void)
     tcase_add_loop_test(tcase, a_role_that_is_written_later_does_not_mix_them, 0, 2);
     tcase_add_test(tcase, a_new_namespace_has_no_past_except_for_what_still_names_it);
     tcase_add_loop_test(tcase, an_earlier_account_gains_nothing, 0, 4);
-    tcase_add_test(tcase, the_accounts_of_a_chart_are_trusted_with_it);
+    tcase_add_loop_test(tcase, an_account_that_runs_no_workload_is_a_tenant, 0, 3);
+    tcase_add_loop_test(tcase, an_earlier_account_cannot_pose_as_part_of_a_chart, 0, 2);
+    tcase_add_test(tcase, a_wider_cluster_role_is_checked_like_its_bindings);
+    tcase_add_loop_test(tcase, the_accounts_of_a_chart_are_trusted_with_it, 0, 3);
     tcase_add_test(tcase, only_an_administrator_changes_trust);
     tcase_add_loop_test(tcase, a_patch_does_not_lend_privileges, 0, 2 * COUNT(loans));
     tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
