@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "jobs.h"
