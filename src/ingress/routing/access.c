@@ -109,18 +109,18 @@ void access_find_client(const struct http1_head *head, struct access_ranges trus
     }
 }
 
-/* Appends the decoded token of an Authorization field, if its scheme is Basic. */
-static void decode_basic(struct bytes value, struct buf *decoded)
+/* Appends the credentials of an Authorization field as "USER:PASSWORD". */
+static void decode_credentials(struct bytes value, struct buf *decoded)
 {
-    const size_t scheme_bytes = strlen("basic ");
-    buf_auto_t token = BUF_INIT;
-    if (value.size_bytes <= scheme_bytes ||
-        !http1_equals_nocase((struct bytes){value.data, scheme_bytes}, "basic "))
-        return;
-    buf_append(&token, value.data + scheme_bytes, value.size_bytes - scheme_bytes);
-    const char *text = buf_text(&token) + strspn(buf_text(&token), " ");
-    if (base64_is_valid(text))
+    buf_auto_t field = BUF_INIT;
+    buf_append(&field, value.data, value.size_bytes);
+    const struct bytes scheme = {value.data, strcspn(buf_text(&field), " ")};
+    const char *text = buf_text(&field) + scheme.size_bytes;
+    text += strspn(text, " ");
+    if (http1_equals_nocase(scheme, "basic") && base64_is_valid(text))
         base64_decode(text, decoded);
+    else if (http1_equals_nocase(scheme, "bearer") && text[0] != '\0')
+        buf_printf(decoded, "Bearer:%s", text);
 }
 
 bool access_read_credentials(const struct http1_head *head, struct buf *space,
@@ -130,7 +130,7 @@ bool access_read_credentials(const struct http1_head *head, struct buf *space,
     while (i < head->fields_count && !http1_equals_nocase(head->fields[i].name, "authorization"))
         i++;
     if (i < head->fields_count)
-        decode_basic(head->fields[i].value, space);
+        decode_credentials(head->fields[i].value, space);
     const char *text = buf_text(space), *colon = strchr(text, ':');
     if (colon == NULL || strlen(text) != space->size_bytes)
         return false;

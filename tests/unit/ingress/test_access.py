@@ -69,6 +69,13 @@ class Access(unittest.TestCase):
         self.feed(users=USERS, closed=True)
         self.assertEqual(self.ask(Authorization=ANN)[0], 503)
 
+    def test_a_bearer_token_is_the_password_of_one_user(self):
+        self.feed(users=USERS + "Bearer:{PLAIN}sk-1\n")
+        for value in "Bearer", "Bearer sk-", "Bearer sk-12", "Bearer secret", "Bearer ann:secret", "Bearersk-1", "Basic sk-1":
+            self.assertEqual(self.ask(Authorization=value), CHALLENGE, value)
+        for value in "Bearer sk-1", "bearer  sk-1":
+            self.assertEqual(self.ask(body=b"x", Authorization=value), (200, "main 1 None"))
+
     def test_every_request_is_checked(self):
         self.feed(users=USERS)
         head = "GET / HTTP/1.1\r\nHost: web\r\n"

@@ -65,7 +65,8 @@ void access_find_client(const struct http1_head *head, struct access_ranges trus
                         uint8_t ip[static 16]);
 
 /* Decodes the credentials of the Basic scheme (RFC 7617) into `space`. The password is followed by
- * a NUL and contains none. Returns false if the request has no such credentials. */
+ * a NUL and contains none. Returns false if the request has no such credentials. A bearer
+ * token (RFC 6750) is the password of the user "Bearer". */
 bool access_read_credentials(const struct http1_head *head, struct buf *space,
                              struct bytes *ret_user, const char **ret_password);
 
