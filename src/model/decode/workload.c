@@ -414,7 +414,10 @@ int model_workload_decode(struct bytes canonical, struct model_workload *ret_wor
     workload.has_manual_selector =
         json_is_true(json_object_get(json_object_get(root, "spec"), "manualSelector"));
     workload.terminating = deletion.marked && (deletion.foreground || info->standalone);
-    decode_pod(&decoder, template, model_claim_templates(root), &workload);
+    json_t *per_index = model_claim_templates_of_job(root);
+    decode_pod(&decoder, template, per_index != NULL ? per_index : model_claim_templates(root),
+               &workload);
+    json_decref(per_index);
     if (info->decode != NULL)
         info->decode(&decoder, json_object_get(root, "spec"), &workload);
     json_decref(root);

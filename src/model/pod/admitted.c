@@ -61,12 +61,15 @@ static bool redirects_claim(const json_t *before, const json_t *after)
 {
     const json_t *volumes = field_at(before, "spec.volumes");
     const char *pod = field_text(before, "metadata.name");
-    for (size_t i = 0; i < json_array_size(volumes) && pod[0] != '\0'; i++) {
+    const char *per_index =
+        model_json_text(field_at(before, "metadata.annotations"), "shoal.dev/volume-per-index");
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
         const json_t *volume = json_array_get(volumes, i);
         const char *name = field_text(volume, "name");
         const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
-        if (strncmp(claim, name, strlen(name)) == 0 && claim[strlen(name)] == '-' &&
-            strcmp(claim + strlen(name) + 1, pod) == 0 &&
+        const bool is_own = strncmp(claim, name, strlen(name)) == 0 && claim[strlen(name)] == '-' &&
+                            strcmp(claim + strlen(name) + 1, pod) == 0;
+        if ((is_own || (per_index != NULL && strcmp(per_index, name) == 0)) &&
             differs(volume, field_find(field_at(after, "spec.volumes"), "name", name),
                     "persistentVolumeClaim.claimName"))
             return true;

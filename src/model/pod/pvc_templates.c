@@ -5,12 +5,27 @@
 
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
 #include "model/kind.h"
 
 const json_t *model_claim_templates(const json_t *object)
 {
     const json_t *list = json_object_get(json_object_get(object, "spec"), "volumeClaimTemplates");
     return json_array_size(list) <= MODEL_CLAIM_TEMPLATES_MAX ? list : NULL;
+}
+
+json_t *model_claim_templates_of_job(const json_t *object)
+{
+    if (strcmp(field_text(object, "spec.completionMode"), "Indexed") != 0)
+        return NULL;
+    const char *name = model_json_text(field_at(object, "spec.template.metadata.annotations"),
+                                       "shoal.dev/volume-per-index");
+    const json_t *volume =
+        name != NULL ? field_find(field_at(object, "spec.template.spec.volumes"), "name", name)
+                     : NULL;
+    return json_object_get(volume, "persistentVolumeClaim") != NULL
+               ? model_json_require(json_pack("[{s:{s:s}}]", "metadata", "name", name))
+               : NULL;
 }
 
 static const char *name_of(const json_t *template)

@@ -12,6 +12,9 @@
 /* Returns the templates of a canonical object of any kind. The result is NULL or empty if there are
  * none. */
 const json_t *model_claim_templates(const json_t *object);
+/* Returns a new list with the volume of which each pod of an Indexed Job has its own PVC, or NULL.
+ * It is mounted like a template's, but nothing creates the PVCs. */
+json_t *model_claim_templates_of_job(const json_t *object);
 bool model_claim_templates_have(const json_t *templates, const char *name);
 
 /* Adds a volume for each of the pod's PVCs to `pod_spec`, replacing volumes of the same name. */
