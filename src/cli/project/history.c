@@ -183,6 +183,7 @@ static int drop_used(const struct project *project, json_t *unused, struct error
         MODEL_KIND_CRONJOB,
         MODEL_KIND_JOB,
         MODEL_KIND_POD,
+        MODEL_KIND_INGRESS,
     };
     for (size_t i = 0; i < sizeof(users) / sizeof(users[0]) && json_object_size(unused) > 0; i++) {
         json_auto_t *items = NULL;

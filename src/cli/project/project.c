@@ -17,11 +17,17 @@
 /* The kinds that a project can have. Objects of other kinds are never deleted, whatever their
  * labels. */
 static const enum model_kind kinds[] = {
-    MODEL_KIND_DEPLOYMENT,    MODEL_KIND_DAEMONSET,
-    MODEL_KIND_JOB,           MODEL_KIND_CRONJOB,
-    MODEL_KIND_INGRESS,       MODEL_KIND_SERVICE,
-    MODEL_KIND_NETWORKPOLICY, MODEL_KIND_CONFIGMAP,
-    MODEL_KIND_SECRET,        MODEL_KIND_PERSISTENTVOLUMECLAIM,
+    MODEL_KIND_DEPLOYMENT,
+    MODEL_KIND_DAEMONSET,
+    MODEL_KIND_JOB,
+    MODEL_KIND_CRONJOB,
+    MODEL_KIND_INGRESS,
+    MODEL_KIND_SERVICE,
+    MODEL_KIND_NETWORKPOLICY,
+    MODEL_KIND_HORIZONTALPODAUTOSCALER,
+    MODEL_KIND_CONFIGMAP,
+    MODEL_KIND_SECRET,
+    MODEL_KIND_PERSISTENTVOLUMECLAIM,
 };
 
 int project_init(struct project *project, struct cli *cli, const struct cli_arguments *arguments)

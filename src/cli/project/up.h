@@ -108,7 +108,7 @@ int up_replace_template(const struct project *project, const json_t *manifest, s
 int up_validate(struct up *up, struct error *error);
 /* Returns the service whose workload is `manifest` or is named in its label, or NULL. */
 struct up_service *up_service_of(const struct up *up, const json_t *manifest);
-/* Returns true for a Service or an Ingress. */
+/* Returns true for a Service, an Ingress, or the autoscaler that counts their requests. */
 bool up_is_route(const json_t *manifest);
 /* Returns false if the manifest belongs to a service that is skipped. */
 bool up_is_selected(const struct up *up, const json_t *manifest);

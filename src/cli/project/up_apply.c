@@ -120,8 +120,9 @@ static int try_manifest(const struct up *up, json_t *manifest, const json_t *liv
 
 bool up_is_route(const json_t *manifest)
 {
-    static const bool routes[MODEL_KINDS_COUNT] = {
-        [MODEL_KIND_INGRESS] = true, [MODEL_KIND_SERVICE] = true};
+    static const bool routes[MODEL_KINDS_COUNT] = {[MODEL_KIND_INGRESS] = true,
+                                                   [MODEL_KIND_SERVICE] = true,
+                                                   [MODEL_KIND_HORIZONTALPODAUTOSCALER] = true};
     return routes[project_kind(manifest)->kind];
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "client/patch.h"
 #include "compose/groups.h"
 #include "history.h"
@@ -51,6 +52,13 @@ static void each_reference(const struct up *up, reference_visitor *visit, void *
             }
         }
     }
+    JSON_ARRAY_FOREACH (manifest, up->project.compose->objects) {
+        json_t *annotations = field_at(manifest, "metadata.annotations");
+        if (json_object_get(annotations, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL &&
+            up_is_route(manifest) && up_is_selected(up, manifest))
+            visit(context, model_kind_info(MODEL_KIND_SECRET), annotations,
+                  COMPOSE_ANNOTATION_AUTH_SECRET);
+    }
 }
 
 /* ---- Naming */
@@ -95,7 +103,7 @@ static void rename_reference(void *context, const struct model_kind_info *kind, 
 {
     struct renaming *renaming = context;
     if (kind != project_kind(renaming->manifest) ||
-        strcmp(field_text(holder, key), project_name(renaming->manifest)) != 0)
+        strcmp(json_text(json_object_get(holder, key)), project_name(renaming->manifest)) != 0)
         return;
     (void)json_object_set(holder, key, renaming->name);
     renaming->is_used = true;
@@ -138,7 +146,7 @@ static void check_reference(void *context, const struct model_kind_info *kind, j
                             const char *key)
 {
     struct reference_check *check = context;
-    const char *name = field_text(holder, key);
+    const char *name = json_text(json_object_get(holder, key));
     json_auto_t *live = NULL;
     if (check->result == 0)
         check->result = resource_get(check->project->client, kind, check->project->namespace_name,
@@ -163,8 +171,9 @@ static void check_external_claim(void *context, const struct model_kind_info *ki
                                  const char *key)
 {
     struct reference_check *check = context;
-    json_auto_t *wanted = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", kind->api_version, "kind",
-                                    kind->name, "metadata", "name", field_text(holder, key));
+    json_auto_t *wanted =
+        json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", kind->api_version, "kind", kind->name,
+                  "metadata", "name", json_text(json_object_get(holder, key)));
     if (kind->owns_volume_data && project_find(check->project->compose->objects, wanted) == NULL)
         check_reference(context, kind, holder, key);
 }

@@ -90,10 +90,16 @@ static bool is_applied_in_vain(const struct up *up, const json_t *before, const 
            project_is_policy_kind(project_kind(object));
 }
 
-static void plan_object(struct reversal *reversal, const json_t *old, bool is_involved)
+static void plan_object(struct reversal *reversal, const json_t *before, const json_t *old,
+                        bool is_involved)
 {
     const json_t *live = project_find(reversal->current, old);
     json_auto_t *manifest = manifest_of(old), *now = live != NULL ? manifest_of(live) : NULL;
+    /* The count is the autoscaler's. Applying its 0 would turn the service off. */
+    if (field_find(before, "spec.scaleTargetRef.name", project_name(old)) != NULL) {
+        (void)json_object_del(field_at(manifest, "spec"), "replicas");
+        (void)json_object_del(field_at(now, "spec"), "replicas");
+    }
     bool is_changed = is_involved && !json_equal(manifest, now);
     char key[24];
     (void)snprintf(key, sizeof(key), "%zu", json_object_size(reversal->snapshot));
@@ -109,7 +115,7 @@ static void plan(struct reversal *reversal, const json_t *before, const json_t *
 {
     JSON_ARRAY_FOREACH (object, before) {
         if (is_revertible(object))
-            plan_object(reversal, object,
+            plan_object(reversal, before, object,
                         project_find(orphans, object) != NULL ||
                             is_applied_in_vain(reversal->failed, before, object));
     }

@@ -10,7 +10,7 @@
 #define METADATA "\"metadata\":{\"uid\":\"1\",\"name\":"
 #define NOTHING  {.status = 200, .body = "{\"items\":[]}"}
 /* The lists of all kinds before ConfigMaps. */
-#define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
+#define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 #define NO_ONE_OFFS  NOTHING
 /* The lists of pods and of the workloads that may mount a PVC. */
 #define NO_USERS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
@@ -131,9 +131,9 @@ START_TEST(down_leaves_the_project_of_another_directory_alone)
         !origins[_i].is_refused && strcmp(origins[_i].option, "--volumes") == 0;
     struct fake_run run = fake_run_list(
         script,
-        lists_users              ? 16
-        : origins[_i].is_refused ? 10
-                                 : 11,
+        lists_users              ? 17
+        : origins[_i].is_refused ? 11
+                                 : 12,
         (const char *const[]){"down", "-f", file, "--dry-run", origins[_i].option, NULL});
     ck_assert_int_eq(run.code, origins[_i].is_refused);
     EXPECT_HAS(origins[_i].is_refused ? run.err : run.out,
@@ -430,6 +430,7 @@ START_TEST(a_repeated_down_keeps_policies_while_pods_terminate)
         NOTHING,
         NOTHING,
         {.status = 200, .body = "{\"items\":[{" METADATA "\"net\"}}]}"},
+        NOTHING,
         NOTHING,
         NOTHING,
         NOTHING,

@@ -105,6 +105,7 @@ static const struct kind {
     {"CronJob", "batch/v1", false},
     {"DaemonSet", "apps/v1", false},
     {"Deployment", "apps/v1", false},
+    {"HorizontalPodAutoscaler", "autoscaling/v2", false},
     {"Ingress", "networking.k8s.io/v1", false},
     {"Job", "batch/v1", false},
     {"NetworkPolicy", "networking.k8s.io/v1", true},

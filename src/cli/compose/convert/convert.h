@@ -227,4 +227,17 @@ bool copies_content(struct compose_source *source, const json_t *resource,
 /* Returns `data` as a new base64 string. */
 json_t *copies_encode(struct bytes data);
 
+/* ---- serving.c */
+
+#define SOURCE_DRIVER "source.shoal.dev"
+
+spec_converter serving_priority, serving_require_route, serving_sources;
+/* `settings` has the attributes of a source volume, and may name a `secret`. */
+void serving_mount_source(struct service *service, const json_t *settings, struct mount mount);
+/* Adds to the annotations of a route's Ingress, and emits the Secret with its token. */
+void serving_annotate_route(struct service *service, const json_t *route,
+                            const struct manifest *ingress, const struct model_path *path);
+/* Emits the autoscaler, if there is one. The workload's spec must be complete. */
+void serving_autoscale(struct service *service, const struct model_path *path);
+
 #endif

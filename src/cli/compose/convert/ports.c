@@ -22,7 +22,7 @@ static void add_endpoint(struct service *service, struct compose_endpoint endpoi
 
 /* Takes ownership of `spec`, and adds the selector. */
 static void emit_service(struct service *service, const char *name, json_t *spec,
-                         const struct model_path *path)
+                         json_t *annotations, const struct model_path *path)
 {
     json_auto_t *origin = json_sprintf("the %s of %s", path->key, service->result->name);
     put(spec, "selector", convert_selector(service->conversion, service->name));
@@ -31,6 +31,7 @@ static void emit_service(struct service *service, const char *name, json_t *spec
                                           .name = name,
                                           .app = service->name,
                                           .origin = json_text(origin),
+                                          .annotations = annotations,
                                           .body = json_pack("{s:o}", "spec", spec)},
                        path);
 }
@@ -94,7 +95,7 @@ static void publish_everywhere(struct service *service, json_t *ports,
     emit_service(service, name,
                  json_pack("{s:s, s:s, s:O}", "type", "LoadBalancer", "trafficDistribution",
                            "PreferSameNode", "ports", ports),
-                 path);
+                 NULL, path);
     source_note_as(
         service->source, OWN_NODE_NOTE, path,
         "the service sees a client's address only on the node that runs it, and a node's "
@@ -193,15 +194,15 @@ static void emit_ingress(struct service *service, const json_t *route, const cha
                                                     .container_port = (uint16_t)port,
                                                     .https = tls != NULL});
     convert_name(name, "%s%s", host, prefix);
-    (void)convert_emit(service->conversion,
-                       &(struct manifest){.kind = "Ingress",
-                                          .name = name,
-                                          .app = service->name,
-                                          .origin = json_text(origin),
-                                          .annotations = annotations,
-                                          .body = json_pack("{s:{s:o*, s:[o]}}", "spec", "tls", tls,
-                                                            "rules", rule)},
-                       path);
+    const struct manifest ingress = {
+        .kind = "Ingress",
+        .name = name,
+        .app = service->name,
+        .origin = json_text(origin),
+        .annotations = annotations,
+        .body = json_pack("{s:{s:o*, s:[o]}}", "spec", "tls", tls, "rules", rule)};
+    serving_annotate_route(service, route, &ingress, path);
+    (void)convert_emit(service->conversion, &ingress, path);
     json_decref(annotations);
 }
 
@@ -225,8 +226,13 @@ void ports_ingress(struct service *service, json_t *value, const struct model_pa
             push(ports, json_pack("{s:O, s:I}", "name", port_name, "port", (json_int_t)port));
         emit_ingress(service, route, name, port, MODEL_PATH_INDEX(path, index));
     }
+    const json_t *limit = field_at(service->model, "x-shoal.concurrency");
+    json_auto_t *annotations = json_object();
+    if (limit != NULL)
+        put(annotations, "shoal.dev/max-concurrent-requests",
+            json_sprintf("%lld", (long long)json_integer_value(limit)));
     if (json_array_size(ports) > 0)
         emit_service(service, name, json_pack("{s:s, s:O}", "type", "ClusterIP", "ports", ports),
-                     path);
+                     annotations, path);
     json_decref(ports);
 }

@@ -136,6 +136,7 @@ static void use_image_health_check(struct service *service)
 static void add_default_hostname(struct service *service)
 {
     if (service->kind == SERVICE_DEPLOYMENT && replicas_of(service->model) == 1 &&
+        field_number(service->model, "x-shoal.autoscale.max", 1) == 1 &&
         !has_key(service->pod, "hostNetwork"))
         (void)put_default(service->pod, "hostname", json_string(service->name));
 }
@@ -328,6 +329,7 @@ void service_convert(struct conversion *conversion, const char *name,
         finish_job(&service);
     else
         finish_server(&service, path);
+    serving_autoscale(&service, path);
     emit_workload(&service, path);
     json_decref(service.workload);
     json_decref(service.annotations);

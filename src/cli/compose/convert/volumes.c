@@ -187,10 +187,15 @@ static void mount_named(struct service *service, const char *key, const struct m
     const json_t *volume = convert_resource(service->conversion, "volumes", key, name);
     const json_t *extension = json_object_get(volume, "x-shoal");
     bool has_device = field_at(volume, "driver_opts.device") != NULL;
-    if (extension != NULL &&
-        (has_device || has_key(volume, "external") || service->kind == SERVICE_DAEMON_SET))
+    bool is_source = text_is(volume, "driver", SOURCE_DRIVER);
+    if (extension != NULL && (is_source || has_device || has_key(volume, "external") ||
+                              service->kind == SERVICE_DAEMON_SET))
         source_error(service->source, MODEL_PATH_KEY(path, "x-shoal"),
                      "applies only to a volume that becomes a new PVC");
+    if (is_source) {
+        serving_mount_source(service, json_object_get(volume, "driver_opts"), *mount);
+        return;
+    }
     if (has_device) {
         mount_device(service, name, json_object_get(volume, "driver_opts"), *mount, path);
         return;

@@ -47,8 +47,8 @@ static const struct spec_field volume_extension[] = {
 };
 
 static const struct spec_field volume[] = {
-    {IS("driver", TEXT, 0), HONORED(NULL, "`local`; others cause a note")},
-    {IS("driver_opts", PAIRS, MAP_ONLY), HONORED(NULL, "NFS, tmpfs and bind mounts")},
+    {IS("driver", TEXT, 0), HONORED(NULL, "`local` and `source.shoal.dev`; others cause a note")},
+    {IS("driver_opts", PAIRS, MAP_ONLY), HONORED(NULL, "NFS, tmpfs, bind mounts and sources")},
     {EXTERNAL, HONORED(NULL, "an existing PVC")},
     {IS("labels", PAIRS, 0), HONORED(NULL, "annotations of the PVC")},
     {IS("name", TEXT, 0), HONORED(NULL, "the name of the PVC")},

@@ -217,13 +217,39 @@ static const struct spec_field ingress[] = {
     {IS("port", INTEGER, 0), HONORED(NULL, "the container's port; optional if the service declares only one")},
     {IS("tls", BOOLEAN, OPT_OUT), HONORED(NULL, "`false` serves plain HTTP")},
     {IS("tls_secret", TEXT, 0), HONORED(NULL, "an existing Secret with the certificate")},
+    {IS("token", TEXT, ZERO), HONORED(NULL, "the bearer token that requests must have")},
+    {.name = NULL},
+};
+
+static const struct spec_field autoscale[] = {
+    {IS("idle", DURATION, 0), HONORED(NULL, "how long a pod stays without being needed (default: `5m`)")},
+    {IS("max", INTEGER, ZERO), HONORED(NULL, "the most pods (default: 1)")},
+    {IS("min", INTEGER, ZERO), HONORED(NULL, "the fewest pods; with 0, a request starts the first (default: 1)")},
+    {.name = NULL},
+};
+
+static const struct spec_field source_volume[] = {
+    {IS("endpoint", TEXT, 0), HONORED(NULL, "another S3 server, or a mirror of the Hub")},
+    {IS("exclude", TEXT, 0), HONORED(NULL, "patterns of the files to leave out")},
+    {IS("include", TEXT, 0), HONORED(NULL, "patterns of the files to download")},
+    {IS("region", TEXT, 0), HONORED(NULL, "the region of the bucket")},
+    {IS("secret", TEXT, 0), HONORED(NULL, "an existing Secret with credentials, such as `HF_TOKEN`")},
+    {IS("sha256", TEXT, 0), HONORED(NULL, "the checksum of a single file")},
+    {IS("target", TEXT, REQUIRED), HONORED(NULL, "the directory in the container")},
+    {IS("url", TEXT, REQUIRED), HONORED(NULL, "an `hf://`, `s3://` or `https://` URL")},
+    {IS("version", TEXT, 0), HONORED(NULL, "change it to get the current files")},
     {.name = NULL},
 };
 
 static const struct spec_field extension[] = {
+    {MAP("autoscale", autoscale, 0), HONORED(serving_require_route, "an autoscaler that counts the open requests of `ingress`")},
+    {IS("concurrency", INTEGER, 0), HONORED(serving_require_route, "the most requests that a pod gets at once; others wait")},
     {MAP("ingress", ingress, SINGLE), .short_key = "host", .identify = identify_route,
      HONORED(ports_ingress, "one HTTP route or a list, which become Ingresses")},
+    {IS("priority_class", TEXT, 0), HONORED(serving_priority, "the PriorityClass of the pods")},
     {IS("schedule", TEXT, 0), HONORED(NULL, "a CronJob with this cron schedule")},
+    {MAP("source", source_volume, SINGLE), .identify = identify_target,
+     HONORED(serving_sources, "one [source volume](../how-to/models.md) or a list")},
     {IS("time_zone", TEXT, 0), HONORED(NULL, "the time zone of the schedule; the default is UTC")},
     {.name = NULL},
 };

@@ -21,6 +21,8 @@
 #define COMPOSE_ANNOTATION_IMAGE_VOLUME "compose.shoal.dev/image-volume"
 /* On a pod template, a password hash of the contents of its ConfigMaps and Secrets. */
 #define COMPOSE_ANNOTATION_CHECKSUM "shoal.dev/config-checksum"
+/* On an Ingress, the name of the Secret with its token. */
+#define COMPOSE_ANNOTATION_AUTH_SECRET "nginx.ingress.kubernetes.io/auth-secret"
 /* How long a new container must run before it counts as started successfully. */
 #define COMPOSE_SETTLE_S 2
 

@@ -1,0 +1,143 @@
+/* Converts the settings for model servers: sources, tokens and autoscaling (docs/adr/0279). */
+#include "base/bytes.h"
+#include "convert/convert.h"
+#include "load/load.h"
+
+#define NGINX "nginx.ingress.kubernetes.io/"
+
+#define TOKEN_CHARS_MAX     255 /* The proxy's limit for a password. */
+#define DOWNLOAD_DEADLINE_S 3600
+#define REQUESTS_PER_POD    8
+#define IDLE_S              300
+
+/* ---- Sources */
+
+void serving_mount_source(struct service *service, const json_t *settings, struct mount mount)
+{
+    json_t *attributes = json_deep_copy(settings);
+    (void)json_object_del(attributes, "secret");
+    (void)json_object_del(attributes, "target");
+    json_t *csi = json_pack("{s:s, s:o*}", "driver", SOURCE_DRIVER, "volumeAttributes", attributes);
+    if (has_key(settings, "secret"))
+        put(csi, "nodePublishSecretRef",
+            json_pack("{s:s}", "name", field_text(settings, "secret")));
+    mount.read_only = true;
+    mount.is_seeded = false;
+    volumes_add(service, mount.target, "csi", csi, &mount);
+    if (service->kind == SERVICE_DEPLOYMENT)
+        put(service->workload, "progressDeadlineSeconds", json_integer(DOWNLOAD_DEADLINE_S));
+}
+
+void serving_sources(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        const json_t *item = json_array_get(value, i);
+        serving_mount_source(service, item, (struct mount){.target = field_text(item, "target")});
+    }
+}
+
+/* ---- Routes */
+
+/* A colon or a line break would end the token in a password file. */
+static bool is_token(const char *text)
+{
+    size_t length = 0;
+    while (text[length] > ' ' && text[length] <= '~' && text[length] != ':')
+        length++;
+    return text[length] == '\0' && length > 0 && length <= TOKEN_CHARS_MAX;
+}
+
+static void require_token(struct service *service, const char *token,
+                          const struct manifest *ingress, const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    if (!is_token(token)) {
+        source_error(service->source, path,
+                     "must have 1 to %d ASCII characters, without spaces and colons",
+                     TOKEN_CHARS_MAX);
+        return;
+    }
+    if (has_key(service->model, "ports"))
+        source_note(service->source, path, "the service's `ports` do not require the token");
+    json_auto_t *users = json_sprintf("Bearer:{PLAIN}%s\n", token);
+    convert_name(name, "%s-token", ingress->name);
+    (void)convert_emit(
+        service->conversion,
+        &(struct manifest){.kind = "Secret",
+                           .name = name,
+                           .app = service->name,
+                           .origin = ingress->origin,
+                           .body = json_pack("{s:{s:o}}", "data", "auth",
+                                             copies_encode(bytes_of_string(json_text(users))))},
+        path);
+    put(ingress->annotations, NGINX "auth-type", json_string("basic"));
+    put(ingress->annotations, COMPOSE_ANNOTATION_AUTH_SECRET, json_string(name));
+}
+
+void serving_annotate_route(struct service *service, const json_t *route,
+                            const struct manifest *ingress, const struct model_path *path)
+{
+    if (has_key(route, "token"))
+        require_token(service, field_text(route, "token"), ingress, MODEL_PATH_KEY(path, "token"));
+    /* Requests wait for a pod for as long as the proxy allows. */
+    if (field_number(service->model, "x-shoal.autoscale.min", 1) == 0 ||
+        field_at(service->model, "x-shoal.concurrency") != NULL)
+        put(ingress->annotations, NGINX "proxy-read-timeout", json_string("600"));
+}
+
+void serving_require_route(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)value;
+    if (json_array_size(field_at(service->model, "x-shoal.ingress")) == 0)
+        source_error(service->source, path, "requires `ingress`, whose requests it counts");
+}
+
+/* ---- Scaling */
+
+void serving_priority(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    put(service->pod, "priorityClassName", json_incref(value));
+}
+
+static json_t *requests_metric(const struct service *service)
+{
+    char backend[NAME_BYTES_MAX];
+    convert_name(backend, "%s-ingress", service->name);
+    const long long target = field_number(service->model, "x-shoal.concurrency", REQUESTS_PER_POD);
+    return json_pack("{s:s, s:{s:{s:s, s:s, s:s}, s:{s:s}, s:{s:s, s:o}}}", "type", "Object",
+                     "object", "describedObject", "apiVersion", "v1", "kind", "Service", "name",
+                     backend, "metric", "name", "concurrent-requests", "target", "type",
+                     "AverageValue", "averageValue", json_sprintf("%lld", target));
+}
+
+void serving_autoscale(struct service *service, const struct model_path *path)
+{
+    const json_t *settings = field_at(service->model, "x-shoal.autoscale");
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "x-shoal"), "autoscale");
+    if (settings == NULL)
+        return;
+    if (service->kind != SERVICE_DEPLOYMENT)
+        source_error(service->source, at, "a job or a global service cannot be autoscaled");
+    if (service->writes_data && field_number(settings, "max", 1) > 1)
+        source_error(service->source, at,
+                     "`max` must be 1, because the service writes to a volume");
+    /* Every apply would reset the count. Zero turns the service off. */
+    if (replicas_of(service->model) != 0)
+        (void)json_object_del(service->workload, "replicas");
+    json_t *body =
+        json_pack("{s:{s:{s:s, s:s, s:s}, s:I, s:I, s:[o], s:{s:{s:I}}}}", "spec", "scaleTargetRef",
+                  "apiVersion", "apps/v1", "kind", "Deployment", "name", service->name,
+                  "minReplicas", (json_int_t)field_number(settings, "min", 1), "maxReplicas",
+                  (json_int_t)field_number(settings, "max", 1), "metrics", requests_metric(service),
+                  "behavior", "scaleDown", "stabilizationWindowSeconds",
+                  (json_int_t)convert_seconds(json_object_get(settings, "idle"), IDLE_S));
+    (void)convert_emit(service->conversion,
+                       &(struct manifest){.kind = "HorizontalPodAutoscaler",
+                                          .name = service->name,
+                                          .app = service->name,
+                                          .origin = service->result->name,
+                                          .body = body},
+                       at);
+}
