@@ -157,6 +157,7 @@ cli_lib = static_library('cli',
     'workloads/revisions.c',
     'workloads/rollout.c',
     'workloads/run.c',
+    'workloads/run_job.c',
   ),
   include_directories: cli_inc, dependencies: [base_dep, os_dep, tar_dep, dockerfile_dep, model_dep, websocket_dep, http1_dep, jwt_dep, compose_dep, jansson_dep, uv_dep, sodium_dep],
   c_args: gnu_source)

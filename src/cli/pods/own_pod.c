@@ -32,8 +32,7 @@ int own_pod_get(const struct own_pod *pod, json_t **ret_object, struct error *er
                         ret_object, error);
 }
 
-/* Returns true for pod statuses that are unlikely to clear up soon. */
-static bool is_fatal(const char *status)
+bool own_pod_is_fatal(const char *status)
 {
     static const char *const reasons[] = {
         "ErrImagePull",     "ImagePullBackOff",           "ErrImageNeverPull",
@@ -58,7 +57,8 @@ int own_pod_await_start(struct own_pod *pod, uint32_t timeout_ms, struct error *
         pod_state_of(object, pod->cli->io.now_wall_ms(), &state);
         const char *message = pod_state_message(object);
         started = strcmp(field_text(object, "status.phase"), "Running") == 0 || state.done;
-        if (!started && (is_fatal(state.status) || client_now_ms(pod->client) >= deadline_ms))
+        if (!started &&
+            (own_pod_is_fatal(state.status) || client_now_ms(pod->client) >= deadline_ms))
             result = error_set(error, ERROR_UNAVAILABLE, "%s",
                                message[0] != '\0' ? message : state.status);
         else if (!started)

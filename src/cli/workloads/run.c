@@ -17,12 +17,10 @@
 #include "pods/session.h"
 #include "project/one_off.h"
 #include "project/up.h"
+#include "run_job.h"
 
 #define POLL_MS 100
-/* Exit code for a container that could not be run, as in `docker run`. */
-#define CODE_NOT_RUN     125
-#define CODE_INTERRUPTED 130 /* 128 + SIGINT */
-#define GRACE_S          10  /* Time from SIGTERM to SIGKILL, as in `docker stop`. */
+#define GRACE_S 10 /* Time from SIGTERM to SIGKILL, as in `docker stop`. */
 #define NAME_CHARS_MAX                                                                             \
     50 /* Limit for the name derived from the image, before its random suffix.                     \
         */
@@ -44,9 +42,20 @@ static const struct cli_option options[] = {
      .help = "Publish a container port on the node that runs the pod",
      .repeatable = true},
     {.name = "detach", .letter = 'd', .help = "Print the pod's name and leave it running"},
-    {.name = "rm", .help = "Delete the pod after it exits (default: true)"},
+    {.name = "rm",
+     .help = "Delete the pod after it exits (default: true, but a finished Job stays)"},
     {.name = "interactive", .letter = 'i', .help = "Pass stdin to the container"},
     {.name = "tty", .letter = 't', .help = "Allocate a TTY for the container"},
+    {.name = "gpus", .value = "COUNT", .help = "GPUs for each pod"},
+    {.name = "cpus", .value = "COUNT", .help = "CPUs for each pod"},
+    {.name = "memory", .value = "SIZE", .help = "Memory for each pod, such as 16Gi"},
+    {.name = "volume", .value = "PVC:PATH", .help = "Mount an existing PVC", .repeatable = true},
+    {.name = "priority-class", .value = "NAME", .help = "PriorityClass of the pods"},
+    /* The options between this one and --service require it. */
+    {.name = "image", .value = "IMAGE", .help = "Run a Job on a copy of the current directory"},
+    {.name = "nodes", .value = "COUNT", .help = "Start one pod on each of this many nodes"},
+    {.name = "no-upload", .help = "Do not send the current directory"},
+    {.name = "dry-run", .help = "Print the Job and its PVCs instead of creating them"},
     /* The options after this one require it. */
     {.name = "service", .help = "Run a service of the Compose project instead of an image"},
     {.name = "entrypoint", .value = "COMMAND", .help = "Replace the service's entrypoint"},
@@ -107,11 +116,10 @@ static int add_port(json_t *ports, const char *text, struct error *error)
 }
 
 /* Derives a generateName from the image: "shoal.example/Web_1:2" gives "web-1-". */
-static json_t *metadata_of(const struct cli_arguments *arguments)
+static json_t *metadata_of(const char *image)
 {
     char prefix[NAME_CHARS_MAX + 2];
     size_t length = 0;
-    const char *image = cli_operand(arguments, 0);
     const char *slash = strrchr(image, '/');
     for (image = slash != NULL ? slash + 1 : image;
          *image != '\0' && *image != ':' && *image != '@' && length < NAME_CHARS_MAX; image++) {
@@ -128,13 +136,41 @@ static json_t *metadata_of(const struct cli_arguments *arguments)
 static json_t *pod_of_image(const struct cli_arguments *arguments)
 {
     json_auto_t *words = json_array();
-    for (size_t i = 1; i < cli_operands_count(arguments); i++)
+    const char *option = cli_value(arguments, "image");
+    const char *image = option != NULL ? option : cli_operand(arguments, 0);
+    for (size_t i = option != NULL ? 0 : 1; i < cli_operands_count(arguments); i++)
         if (json_array_append_new(words, json_string(cli_operand(arguments, i))) < 0)
             return NULL;
     return json_pack("{s:s, s:s, s:o, s:{s:s, s:i, s:[{s:s, s:s, s:O}]}}", "apiVersion", "v1",
-                     "kind", "Pod", "metadata", metadata_of(arguments), "spec", "restartPolicy",
+                     "kind", "Pod", "metadata", metadata_of(image), "spec", "restartPolicy",
                      "Never", "terminationGracePeriodSeconds", GRACE_S, "containers", "name",
-                     "main", "image", cli_operand(arguments, 0), "args", words);
+                     "main", "image", image, "args", words);
+}
+
+static int add_resources(const struct cli_arguments *arguments, json_t *pod, struct error *error)
+{
+    json_auto_t *limits =
+        json_pack("{s:{s:{s:s*, s:s*, s:s*}}}", "resources", "limits", "nvidia.com/gpu",
+                  cli_value(arguments, "gpus"), "cpu", cli_value(arguments, "cpus"), "memory",
+                  cli_value(arguments, "memory"));
+    if (json_object_size(field_at(limits, "resources.limits")) > 0)
+        (void)json_object_update_recursive(json_array_get(field_at(pod, "spec.containers"), 0),
+                                           limits);
+    (void)json_object_update_new(
+        field_at(pod, "spec"),
+        json_pack("{s:s*}", "priorityClassName", cli_value(arguments, "priority-class")));
+    for (size_t i = 0; i < cli_values_count(arguments, "volume"); i++) {
+        json_auto_t *value = json_string(cli_value_at(arguments, "volume", i));
+        json_auto_t *name = json_sprintf("run-volume-%zu", i);
+        const char *text = json_text(value);
+        const size_t length = strcspn(text, ":/");
+        if (strncmp(text + length, ":/", 2) != 0 || strchr(text + length + 1, ':') != NULL)
+            return error_set(error, ERROR_INVALID,
+                             "--volume must be PVC:PATH, such as data:/data, not '%.100s'", text);
+        run_mount(pod, json_text(name), text + length + 1, "persistentVolumeClaim",
+                  json_pack("{s:s%}", "claimName", text, length));
+    }
+    return 0;
 }
 
 /* Applies the options that images and services have in common. */
@@ -156,6 +192,8 @@ static int complete_pod(const struct running *running, json_t *pod, struct error
         return error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
     if (name != NULL)
         (void)json_object_del(field_at(pod, "metadata"), "generateName");
+    if (add_resources(arguments, pod, error) < 0)
+        return -1;
     return json_object_update_new(container,
                                   json_pack("{s:O, s:O, s:b, s:b, s:b}", "env", env, "ports", ports,
                                             "stdin", running->input, "stdinOnce", running->input,
@@ -219,14 +257,14 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
         const char *reason = field_text(ended, "reason");
         const char *message = field_text(ended, "message");
         bool failed = strcmp(field_text(pod, "status.phase"), "Failed") == 0;
-        const int code = (int)field_number(ended, "exitCode", CODE_NOT_RUN);
+        const int code = (int)field_number(ended, "exitCode", RUN_CODE_NOT_RUN);
         /* The pod was evicted, or its node failed, so the code is not the command's result. */
         const bool is_interrupted = failed && (code == 0 || strcmp(reason, "NodeLost") == 0 ||
                                                strcmp(reason, "ContainerStatusUnknown") == 0);
         if (is_interrupted)
             message = field_text(pod, "status.message");
         if (ended != NULL || failed)
-            *ret_code = is_interrupted ? CODE_NOT_RUN : code;
+            *ret_code = is_interrupted ? RUN_CODE_NOT_RUN : code;
         if (failed && (ended == NULL || strcmp(reason, "Error") != 0))
             (void)fprintf(running->pod.cli->io.err, "shoal: %s\n",
                           message[0] != '\0'  ? message
@@ -245,12 +283,12 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
 static int finish_pod(struct running *running, bool deletes)
 {
     struct error error = ERROR_INIT;
-    int code = CODE_NOT_RUN;
+    int code = RUN_CODE_NOT_RUN;
     client_catch_signals(running->pod.client);
     if (own_pod_await_start(&running->pod, 0, &error) < 0 || follow(running, &error) < 0 ||
         await_exit(running, &code, &error) < 0) {
         if (client_is_interrupted(running->pod.client))
-            code = CODE_INTERRUPTED;
+            code = RUN_CODE_INTERRUPTED;
         else
             (void)cli_fail(running->pod.cli, &error);
     }
@@ -267,12 +305,12 @@ static int run_pod(struct running *running)
     json_auto_t *manifest =
         is_service ? one_off_prepare(running->pod.cli, arguments) : pod_of_image(arguments);
     if (is_service && manifest == NULL)
-        return CODE_NOT_RUN;
+        return RUN_CODE_NOT_RUN;
     if (cli_connect(running->pod.cli, arguments, &running->pod.client, &error) < 0 ||
         complete_pod(running, manifest, &error) < 0 ||
         own_pod_create(&running->pod, json_incref(manifest), &error) < 0) {
         (void)cli_fail(running->pod.cli, &error);
-        return CODE_NOT_RUN;
+        return RUN_CODE_NOT_RUN;
     }
     if (cli_flag(running->arguments, "detach", false)) {
         (void)fprintf(running->pod.cli->io.out, "%s\n", buf_text(&running->pod.name));
@@ -342,16 +380,29 @@ int cli_run_on_node(struct cli *cli, const struct cli_arguments *arguments, json
     return code;
 }
 
-/* Returns an option that was given although it needs --service, or NULL. */
-static const char *find_service_option(const struct cli_arguments *arguments)
+/* Returns an option that was given without the option `mode` that it needs, or NULL. */
+static const char *find_misplaced(const struct cli_arguments *arguments, const char *mode)
 {
     const struct cli_option *option = options;
-    while (strcmp(option->name, "service") != 0)
+    while (strcmp(option->name, mode) != 0)
         option++;
-    while ((++option)->name != NULL)
-        if (cli_values_count(arguments, option->name) > 0)
+    while ((++option)->name != NULL && strcmp(option->name, "service") != 0)
+        if (cli_values_count(arguments, option->name) > 0 && strcmp(option->name, "yes") != 0)
             return option->name;
     return NULL;
+}
+
+static int run_as_job(const struct running *running)
+{
+    struct error error = ERROR_INIT;
+    const struct cli_arguments *arguments = running->arguments;
+    json_auto_t *pod = pod_of_image(arguments);
+    if (running->input || running->terminal || cli_flag(arguments, "service", false))
+        return cli_usage_error(running->pod.cli, arguments,
+                               "--image cannot be combined with -i, -t or --service");
+    if (complete_pod(running, pod, &error) < 0)
+        return cli_usage_error(running->pod.cli, arguments, "%s", error.message);
+    return run_job(running->pod.cli, arguments, pod);
 }
 
 static int run(struct cli *cli, const struct cli_arguments *arguments)
@@ -365,11 +416,16 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
                               .arguments = arguments,
                               .input = cli_flag(arguments, "interactive", attaches),
                               .terminal = cli_flag(arguments, "tty", has_tty)};
+    if (!is_service && find_misplaced(arguments, "service") != NULL)
+        return cli_usage_error(cli, arguments, "--%s requires --service",
+                               find_misplaced(arguments, "service"));
+    if (cli_value(arguments, "image") != NULL)
+        return run_as_job(&running);
+    if (find_misplaced(arguments, "image") != NULL)
+        return cli_usage_error(cli, arguments, "--%s requires --image",
+                               find_misplaced(arguments, "image"));
     if (cli_operands_count(arguments) == 0)
         return cli_usage_error(cli, arguments, "specify %s", is_service ? "a service" : "an image");
-    if (!is_service && find_service_option(arguments) != NULL)
-        return cli_usage_error(cli, arguments, "--%s requires --service",
-                               find_service_option(arguments));
     if (cli_operands_count(arguments) > 1 && strncmp(cli_operand(arguments, 1), "--image", 7) == 0)
         return cli_usage_error(cli, arguments,
                                "the image is the first argument, not an option: shoal run --name "
@@ -385,17 +441,20 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_run = {
     .name = "run",
-    .synopsis = "IMAGE|--service SERVICE [ARGUMENT...]",
+    .synopsis = "IMAGE|--image IMAGE|--service SERVICE [ARGUMENT...]",
     .summary = "Run a container and print its output",
     .description =
         "Starts a pod on any node, prints its output, deletes it and exits with its exit code.\n"
         "Ctrl-C terminates the pod. Arguments replace the image's CMD. The exit code is 125 if\n"
         "the container could not be run.\n"
+        "With --image, sends the current directory to /workspace and queues a Job, which resumes\n"
+        "if it is displaced. Only what it writes to /results is kept, in one PVC for each node.\n"
         "With --service, works like `docker compose run --rm`: starts the service's dependencies,\n"
         "and gives the pod its image, variables and volumes, but not its ports.",
     .examples = "shoal run busybox echo hello\n"
                 "shoal run -it busybox sh   # an interactive shell\n"
                 "shoal run -e LEVEL=3 shop:1 python3 check.py\n"
+                "shoal run --gpus 2 --nodes 2 --image pytorch/pytorch -- torchrun train.py\n"
                 "shoal run --service web ./manage.py migrate\n"
                 "shoal run -d --name web -p 8080:80 nginx:1.27",
     .options = options,

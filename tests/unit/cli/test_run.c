@@ -1,0 +1,77 @@
+/* shoal run --image. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fake.h"
+
+START_TEST(a_dry_run_prints_the_objects)
+{
+    struct fake_run run = FAKE_RUN_ALONE("run", "--dry-run", "--name=t", "--gpus=4", "--nodes=2",
+                                         "--image=i", "--", "torchrun", "--nodes=9");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "name: results-t-1");
+    EXPECT_HAS(run.out, "volume-per-index: results");
+    EXPECT_HAS(run.out, "completions: 2");
+    EXPECT_HAS(run.out, "- torchrun");
+    EXPECT_HAS(run.out, "PET_NPROC_PER_NODE");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("run", "--dry-run", "--nodes=2", "--volume=nfs:/results", "--image=i");
+    EXPECT_HAS(run.out, "claimName: nfs");
+    EXPECT_HAS_NOT(run.out, "results-");
+    fake_run_fini(&run);
+}
+END_TEST
+
+static const char *const mistakes[][3] = {
+    {"--nodes=2", "i", "--nodes requires --image"},
+    {"--nodes=0", "--image=i", "--nodes must be"},
+    {"-i", "--image=i", "cannot be combined"},
+    {"--volume=./a:/a", "--image=i", "must be PVC:PATH"},
+    {"--volume=a:/a:ro", "--image=i", "must be PVC:PATH"},
+    {"--image=i", "true", "is not sent"},
+};
+
+START_TEST(mistakes_send_nothing)
+{
+    ck_assert_int_eq(chdir("/"), 0);
+    struct fake_run run = FAKE_RUN_ALONE("run", mistakes[_i][0], mistakes[_i][1]);
+    ck_assert_int_ne(run.code, 0);
+    EXPECT_HAS(run.err, mistakes[_i][2]);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_job_outlives_an_error_of_the_client)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 201, .body = "{}"}, /* The dry run. */
+        {.status = 200, .body = "{}"}, /* The PVC exists. */
+        {.request = "POST /apis/batch/v1/namespaces/default/jobs", .status = 201, .body = "{}"},
+        {.status = 200, .body = "{}"},
+        {.status = 200, .body = "{\"items\":[]}"},
+        {.status = 200, .body = "{\"queue\":{\"total\":3,\"items\":[{\"position\":2}]}}"},
+        {.status = 401},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--rm", "--no-upload", "--image=i");
+    ck_assert_int_eq(run.code, 125);
+    EXPECT_HAS(run.err, "position 2 of 3");
+    EXPECT_HAS(run.err, "The Job continues");
+    fake_run_fini(&run);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cli/run");
+    TCase *tcase = tcase_create("all");
+    tcase_add_test(tcase, a_dry_run_prints_the_objects);
+    tcase_add_loop_test(tcase, mistakes_send_nothing, 0, sizeof(mistakes) / sizeof(mistakes[0]));
+    tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
