@@ -135,7 +135,7 @@ static void send_asking(const char *method, const char *url, const char *body,
     struct rig_connection connection;
     rig_connect(&rig, &connection);
     put_request(&connection, method, url, "Shoal-Confirm: ask\r\n", body);
-    rig_turn(&rig, 0);
+    rig_turn(&rig, 10);
     take_response(&connection, response);
     rig_hang_up(&connection);
 }
