@@ -214,7 +214,7 @@ void exchange_begin(struct downstream *client)
         return;
     }
     client->tries++;
-    if (!client->target->pods_speak_h2)
+    if (!client->target->pods_speak_h2 && !client->was_sent)
         client->upstream = pod_take_idle(backends, client->pod,
                                          is_repeatable(client) ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
     client->reused = client->upstream != NULL;
@@ -485,6 +485,8 @@ static void on_ended(void *user)
     } else if (client->responded) {
         downstream_free(client);
     } else if (client->idempotent && client->sent_is_complete && client->response.size_bytes == 0) {
+        if (client->reused) /* The pod may be healthy, so it may get the request again. */
+            client->request = downstream_next_number(client->http);
         try_another(client, !client->reused);
     } else {
         downstream_respond(client, 502, "The pod closed the connection without a response.");
