@@ -117,6 +117,7 @@ static void on_node(struct agent *agent, enum effect_table table)
     if (table == EFFECT_TABLE_MEMBER) {
         network_member_changed(agent);
         services_member_changed(agent);
+        ingress_proxy_peers_changed(agent);
         if (api_port_update_trust(agent))
             configs_refresh(agent);
     }

@@ -19,6 +19,8 @@
 #include "effect/canary_errors.h"
 #include "ingress/feed.h"
 #include "ingress_entries.h"
+#include "keys/keys.h"
+#include "limit_entries.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_slice.h"
 #include "model/validation/name.h"
@@ -62,6 +64,7 @@
 #define INGRESS_PREFIX     "i/"
 #define ON_DEMAND_PREFIX   "d/" /* Followed by a namespace and a slash. */
 #define CLIENT_PREFIX      "c/"
+#define PEERS_OBJECT       "p/"
 #define DNS_SERVICE_OBJECT SERVICE_PREFIX MODEL_DNS_SERVICE_NAMESPACE "/" MODEL_DNS_SERVICE_NAME
 
 struct ingress_proxy {
@@ -381,6 +384,7 @@ static bool mark_changes(struct ingress_proxy *ingress_proxy)
     if (ingress_proxy->services_stale ||
         !services_each_changed(services, ingress_proxy->seen_revision, mark_service,
                                ingress_proxy)) {
+        table_cache_mark(ingress_proxy->mirror, PEERS_OBJECT);
         services_each(services, NULL, mark_service, ingress_proxy);
         table_cache_mark(ingress_proxy->mirror,
                          SERVICE_PREFIX MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME);
@@ -408,10 +412,18 @@ static void put_api(struct ingress_proxy *ingress_proxy, struct buf *frames)
 static void put_service_entries(const struct agent *agent, const struct service *service,
                                 struct buf *frames)
 {
+    if (agent->serves_http) /* First, so that the proxy never has the pods without their limit. */
+        table_entries_of_limit(agent->core, service, frames);
     table_entries_of_service(service, agent->serves_http, frames);
     if (agent->serves_http &&
         ingress_is_auth_server(agent->core, service->namespace_name, service->name))
         table_entries_of_auth_server(service, frames);
+}
+
+static void put_peers(const struct agent *agent, struct buf *frames)
+{
+    if (agent->serves_http && agent->keys->has_keys)
+        table_entries_of_peers(agent->core, keys_current(agent), frames);
 }
 
 /* Appends the entries of `object`, which is a name in the table cache. */
@@ -421,6 +433,10 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
     const char *name = object + strlen(SERVICE_PREFIX), *slash = strchr(name, '/');
     if (string_has_prefix(object, CLIENT_PREFIX)) {
         table_entries_of_client(ingress_proxy->agent, (uint32_t)strtoul(name, NULL, 16), frames);
+        return;
+    }
+    if (strcmp(object, PEERS_OBJECT) == 0) {
+        put_peers(ingress_proxy->agent, frames);
         return;
     }
     ASSERT(slash != NULL);
@@ -617,6 +633,7 @@ void ingress_proxy_client_changed(struct agent *agent, uint32_t ip)
 void ingress_proxy_update_listeners(struct agent *agent)
 {
     table_cache_mark(agent->ingress_proxy->mirror, DNS_SERVICE_OBJECT); /* It has the address. */
+    ingress_proxy_peers_changed(agent);
     const struct runtime_ingress_proxy served = {.dns_ip = dns_ip_of(agent),
                                                  .dns_port = PODNET_DNS_SERVER_PORT,
                                                  .http_port = agent->ingress_proxy->ports[0],
@@ -665,8 +682,17 @@ void ingress_proxy_service_changed(struct agent *agent, const struct model_key *
     schedule(agent->ingress_proxy, 0);
 }
 
+void ingress_proxy_peers_changed(struct agent *agent)
+{
+    if (agent->ingress_proxy == NULL || !agent->serves_http)
+        return;
+    table_cache_mark(agent->ingress_proxy->mirror, PEERS_OBJECT);
+    schedule(agent->ingress_proxy, 0);
+}
+
 void ingress_proxy_keys_changed(struct agent *agent)
 {
+    ingress_proxy_peers_changed(agent);
     if (agent->ingress_proxy == NULL)
         return;
     agent->ingress_proxy->ingresses_stale = true;

@@ -33,8 +33,10 @@ enum ingress_scope {
 /* Schedules an update of the entries that depend on a changed object. */
 void ingress_proxy_object_changed(struct agent *agent, const struct model_key *key,
                                   enum ingress_scope scope);
-/* Handles a write of a Service. The core's table does not follow MODEL_ANNOTATION_AUTH_SERVER. */
+/* Handles a write of a Service. The core's table does not follow all of its annotations. */
 void ingress_proxy_service_changed(struct agent *agent, const struct model_key *key);
+/* Handles a change to the members. */
+void ingress_proxy_peers_changed(struct agent *agent);
 /* Handles a change to the keys that decrypt Secrets. */
 void ingress_proxy_keys_changed(struct agent *agent);
 /* Closes the Ingress ports once `agent->leaves` is set. The old process finishes its requests.

@@ -285,7 +285,7 @@ struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, size_
     return dns_server;
 }
 
-void dns_server_start(struct dns_server *dns_server)
+void dns_server_start(struct dns_server *dns_server, struct dns_tcp_handover handover)
 {
     if (dns_server->started)
         return;
@@ -295,7 +295,7 @@ void dns_server_start(struct dns_server *dns_server)
     if (dns_server->tcp_fd >= 0)
         dns_server->tcp =
             dns_tcp_new(dns_server->loop, dns_server->tcp_fd, dns_server->tcp_clients_max,
-                        take_query, tenant_of_requester, dns_server);
+                        take_query, tenant_of_requester, dns_server, handover);
 }
 
 void dns_server_set_domain(struct dns_server *dns_server, const char *domain)

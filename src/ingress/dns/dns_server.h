@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "dns/zone.h"
+#include "dns_tcp.h"
 
 struct dns_server;
 
@@ -15,7 +16,7 @@ struct dns_server;
  * empty table would produce false NXDOMAIN answers. It opens at most `files_count` sockets. */
 struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, size_t files_count,
                                   uint64_t seed);
-void dns_server_start(struct dns_server *dns_server);
+void dns_server_start(struct dns_server *dns_server, struct dns_tcp_handover handover);
 void dns_server_set_domain(struct dns_server *dns_server, const char *domain);
 /* Sets the upstream servers and the search list from the contents of a resolv.conf. */
 void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text);

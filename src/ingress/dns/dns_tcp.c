@@ -42,6 +42,7 @@ struct dns_tcp {
     dns_query_fn *on_query;
     dns_tenant_fn *tenant_of;
     void *context;
+    struct dns_tcp_handover handover;
 };
 
 struct write {
@@ -145,6 +146,17 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
                               (unsigned)(sizeof(client->input) - client->input_bytes));
 }
 
+static void take_message(struct dns_tcp_client *client, struct bytes message)
+{
+    const struct dns_tcp *tcp = client->tcp;
+    int fd;
+    if (uv_fileno((uv_handle_t *)&client->stream, &fd) == 0 &&
+        tcp->handover.take(tcp->handover.context, fd, message))
+        close_client(client);
+    else
+        tcp->on_query(tcp->context, &client->requester, message);
+}
+
 static void take_queries(struct dns_tcp_client *client)
 {
     size_t at = 0;
@@ -157,8 +169,7 @@ static void take_queries(struct dns_tcp_client *client)
         }
         if (client->input_bytes - at < 2 + size_bytes)
             break;
-        client->tcp->on_query(client->tcp->context, &client->requester,
-                              (struct bytes){data + 2, size_bytes});
+        take_message(client, (struct bytes){data + 2, size_bytes});
         at += 2 + size_bytes;
     }
     client->input_bytes -= at;
@@ -232,14 +243,16 @@ static void on_connection(uv_stream_t *listener, int status)
 }
 
 struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, size_t clients_max, dns_query_fn *on_query,
-                            dns_tenant_fn *tenant_of, void *context)
+                            dns_tenant_fn *tenant_of, void *context,
+                            struct dns_tcp_handover handover)
 {
     struct dns_tcp *tcp = MEM_NEW(struct dns_tcp);
     *tcp = (struct dns_tcp){.loop = loop,
                             .clients_max = clients_max,
                             .on_query = on_query,
                             .tenant_of = tenant_of,
-                            .context = context};
+                            .context = context,
+                            .handover = handover};
     TAILQ_INIT(&tcp->clients);
     ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
     tcp->listener.data = tcp->sweep.data = tcp;

@@ -22,10 +22,18 @@ typedef void dns_query_fn(void *context, const struct dns_requester *requester,
 /* Returns the `share_tenant` of a client. */
 typedef uint64_t dns_tenant_fn(void *context, const struct dns_requester *requester);
 
+/* Lets another protocol share the port. If `take` returns true for a message, the server closes
+ * its descriptor of the connection. */
+struct dns_tcp_handover {
+    bool (*take)(void *context, int fd, struct bytes message);
+    void *context;
+};
+
 struct dns_tcp;
 
 struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, size_t clients_max, dns_query_fn *on_query,
-                            dns_tenant_fn *tenant_of, void *context);
+                            dns_tenant_fn *tenant_of, void *context,
+                            struct dns_tcp_handover handover);
 void dns_tcp_stop(struct dns_tcp *tcp);
 
 /* Sends a reply. Does nothing if the client has disconnected. */

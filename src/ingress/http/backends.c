@@ -17,6 +17,8 @@
 #define IDLE_MS_MAX    10000
 #define IDLE_COUNT_MAX 64 /* Maximum idle connections per pod. */
 #define PENALTY_MS     5000
+/* A request waits for one of at most this many pods. */
+#define CANDIDATES_MAX 256
 
 struct idle {
     TAILQ_ENTRY(idle) entry; /* Most recent first. */
@@ -52,6 +54,7 @@ struct backend {
     size_t listed_count;
     size_t held_count; /* Number of routes that refer to this backend. */
     size_t next;       /* Round-robin position for ties. */
+    struct pod_limit *limit;
     char *key;
 };
 
@@ -312,14 +315,48 @@ size_t backend_pods_count(const struct backend *backend)
     return backend->pods_count;
 }
 
+static struct pod *pod_at(const struct backend *backend, size_t index)
+{
+    return (struct pod *)(void *)backend->pods[index % backend->pods_count];
+}
+
+static struct pod *pod_enter(struct pod *pod, uint32_t request)
+{
+    pod->balance.open_count++;
+    pod->balance.tried = request;
+    return pod;
+}
+
 struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request)
 {
     size_t index = balance_choose(backend->pods, backend->pods_count, OPEN_MAX, request,
                                   backend->next++, uv_now(backends->loop));
-    if (index == BALANCE_NONE)
-        return NULL;
-    struct pod *pod = (struct pod *)(void *)backend->pods[index];
-    pod->balance.open_count++;
-    pod->balance.tried = request;
-    return pod;
+    return index != BALANCE_NONE ? pod_enter(pod_at(backend, index), request) : NULL;
+}
+
+void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t time_ms,
+                       struct buf *ips)
+{
+    for (int pass = 0; pass < 2 && ips->size_bytes == 0; pass++)
+        for (size_t i = 0; i < backend->pods_count && ips->size_bytes / 4 < CANDIDATES_MAX; i++) {
+            const struct pod *pod = pod_at(backend, request + i);
+            if (pod->balance.tried != request &&
+                (pass > 0 || pod->balance.avoid_until_boot_ms <= time_ms))
+                ingress_put_u32(ips, pod->ip);
+        }
+}
+
+struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t request)
+{
+    for (size_t i = 0; i < backend->pods_count; i++) {
+        struct pod *pod = pod_at(backend, request + i);
+        if (pod->ip == ip && pod->balance.tried != request)
+            return pod_enter(pod, request);
+    }
+    return NULL;
+}
+
+struct pod_limit **backend_limit(struct backend *backend)
+{
+    return &backend->limit;
 }

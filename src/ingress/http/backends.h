@@ -30,6 +30,14 @@ size_t backend_ready_count(const struct backend *backend);
 /* Chooses a pod and counts the request as open there until `pod_leave`. Returns NULL if there is no
  * pod, or all are busy or were already tried. `request` must not be 0. */
 struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request);
+/* Appends the IPs of the pods that `request` has not tried. Those that are deprioritized at
+ * `time_ms` are listed only if there are no others. */
+void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t time_ms,
+                       struct buf *ips);
+/* Like `backend_choose`, for the pod with this IP. */
+struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t request);
+/* Returns where tickets.c keeps the backend's concurrency limit, which is NULL at first. */
+struct pod_limit **backend_limit(struct backend *backend);
 void pod_leave(struct backends *backends, struct pod *pod);
 /* Returns true if the pod is no longer in the table. */
 bool pod_is_removed(const struct pod *pod);

@@ -478,6 +478,8 @@ void downstream_check_time(struct downstream *client, uint64_t time_ms)
     if (!is_late(client, time_ms)) {
         if (client->state == CLIENT_EXCHANGE || client->state == CLIENT_TUNNEL)
             exchange_check_pod(client);
+        else if (client->state == CLIENT_HELD && stream_has_hung_up(client->stream))
+            downstream_free(client);
         return;
     }
     if (client->state == CLIENT_PROXY_HEADER)

@@ -39,6 +39,7 @@ static void renew_deadline(struct downstream *client)
 static void leave_pod(struct downstream *client, bool reusable)
 {
     struct backends *backends = client->http->backends;
+    ticket_end(client);
     if (client->pod == NULL)
         return;
     if (client->upstream != NULL && reusable)
@@ -177,20 +178,6 @@ static void send_request(struct downstream *client)
     stream_uncork(upstream);
 }
 
-/* Chooses a pod, falling back to the main version if the canary has no usable pod. */
-static struct pod *choose_pod(struct downstream *client)
-{
-    struct backends *backends = client->http->backends;
-    struct pod *pod = NULL;
-    if (client->tries < TRIES_MAX)
-        pod = backend_choose(backends, client->backend, client->request);
-    if (pod != NULL || client->version == client->target)
-        return pod;
-    exchange_choose(client, client->target);
-    set_open(client, true);
-    return backend_choose(backends, client->backend, client->request);
-}
-
 /* Returns true if the request could be repeated even after all of its body has been sent. */
 static bool is_repeatable(const struct downstream *client)
 {
@@ -200,19 +187,11 @@ static bool is_repeatable(const struct downstream *client)
                            client->sent.size_bytes + body->left_bytes <= SENT_BYTES_MAX));
 }
 
-void exchange_begin(struct downstream *client)
+void exchange_connect(struct downstream *client)
 {
     struct backends *backends = client->http->backends;
     const struct stream_events events = events_of(client);
-    set_open(client, true);
-    if (holding_join(client))
-        return;
     client->state = CLIENT_CONNECT;
-    client->pod = choose_pod(client);
-    if (client->pod == NULL) {
-        give_up(client);
-        return;
-    }
     client->tries++;
     if (!client->target->pods_speak_h2 && !client->was_sent)
         client->upstream = pod_take_idle(backends, client->pod,
@@ -225,6 +204,34 @@ void exchange_begin(struct downstream *client)
     }
     client->upstream = pod_connect(backends, client->pod, client->target->pods_speak_h2, &events);
     client->deadline_ms = now_ms(client) + CONNECT_MS;
+}
+
+/* Returns false if the request's version has no usable pod. Otherwise the client may be freed. */
+static bool try_version(struct downstream *client)
+{
+    if (client->tries >= TRIES_MAX)
+        return false;
+    if (ticket_begin(client))
+        return true;
+    client->pod = backend_choose(client->http->backends, client->backend, client->request);
+    if (client->pod == NULL)
+        return false;
+    exchange_connect(client);
+    return true;
+}
+
+void exchange_begin(struct downstream *client)
+{
+    set_open(client, true);
+    if (holding_join(client) || try_version(client))
+        return;
+    if (client->version != client->target) { /* A canary falls back to the main version. */
+        exchange_choose(client, client->target);
+        set_open(client, true);
+        if (try_version(client))
+            return;
+    }
+    give_up(client);
 }
 
 void exchange_begin_internal(struct downstream *client, struct target *target)
@@ -534,6 +541,8 @@ void exchange_check_time(struct downstream *client)
     ASSERT(client->state != CLIENT_HEAD);
     if (client->state == CLIENT_CONNECT)
         try_another(client, true);
+    else if (client->state == CLIENT_HELD && client->ticket != NULL)
+        downstream_respond(client, 504, "No pod of the Service became free in time.");
     else if (client->state == CLIENT_HELD)
         downstream_respond(client, 504, "No pod of the Service became ready in time.");
     else if (client->responded)

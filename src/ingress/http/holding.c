@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "http_internal.h"
 
 /* Requests that one namespace may have waiting on this node. All namespaces together may use half
@@ -118,8 +119,7 @@ static bool is_empty(const struct hold_queue *queue)
     return queue->waiting_count + queue->released_count == 0;
 }
 
-/* Counts a request against the limits. Returns false if one has been reached. */
-static bool admit(struct http *http, struct target *target)
+bool holding_reserve(struct http *http, const struct target *target)
 {
     const size_t owner_max = http->holding.count < http->clients_max / 2
                                  ? HELD_PER_OWNER_MAX
@@ -128,6 +128,19 @@ static bool admit(struct http *http, struct target *target)
         return false;
     (*owner_count(http, target))++;
     http->holding.count++;
+    return true;
+}
+
+void holding_unreserve(struct http *http, const struct target *target)
+{
+    (*owner_count(http, target))--;
+    http->holding.count--;
+}
+
+static bool admit(struct http *http, struct target *target)
+{
+    if (!holding_reserve(http, target))
+        return false;
     if (is_empty(&target->held)) {
         TAILQ_INIT(&target->held.waiting);
         TAILQ_INIT(&target->held.released);
@@ -145,22 +158,37 @@ static void start_ticking(struct http *http)
         (void)uv_timer_start(&http->holding.tick, on_tick, TICK_MS, 0);
 }
 
+static uint64_t held_until_ms(const struct downstream *client)
+{
+    return client->started_ms + min_u64(client->target->timeout_ms, HELD_MS_MAX);
+}
+
+void holding_suspend(struct downstream *client)
+{
+    client->state = CLIENT_HELD;
+    client->deadline_ms = held_until_ms(client);
+    if (client->input.size_bytes > HELD_INPUT_BYTES)
+        stream_pause(client->stream);
+}
+
 static bool enqueue(struct downstream *client)
 {
     struct http *http = client->http;
     struct target *target = client->target;
-    const uint64_t until_ms =
-        client->started_ms + (target->timeout_ms < HELD_MS_MAX ? target->timeout_ms : HELD_MS_MAX);
     const bool is_mirrored = client->connection == NULL;
     if (!may_hold(http, target) || client->was_sent || is_mirrored ||
-        uv_now(http->loop) >= until_ms || (client->held_in == NULL && !admit(http, target)))
+        uv_now(http->loop) >= held_until_ms(client) ||
+        (client->held_in == NULL && !admit(http, target)))
         return false;
     move(client, &target->held.waiting);
-    client->state = CLIENT_HELD;
-    client->deadline_ms = until_ms;
-    if (client->input.size_bytes > HELD_INPUT_BYTES)
-        stream_pause(client->stream);
+    holding_suspend(client);
     return true;
+}
+
+/* The last pod of an idle workload may still serve, but could stop in mid-request. */
+bool holding_awaits_start(const struct downstream *client)
+{
+    return client->version == client->target && backend_ready_count(client->backend) == 0;
 }
 
 bool holding_join(struct downstream *client)
@@ -168,8 +196,7 @@ bool holding_join(struct downstream *client)
     const struct target *target = client->target;
     if (client->version != target)
         return false;
-    /* The last pod of an idle workload may still serve, but could stop in mid-request. */
-    if (backend_ready_count(target->backend) == 0)
+    if (holding_awaits_start(client))
         return holding_begin(client);
     return target->held.waiting_count > 0 && client->held_in == NULL && client->tries == 0 &&
            enqueue(client);
@@ -198,8 +225,7 @@ void holding_end(struct downstream *client)
     if (client->held_in == NULL)
         return;
     move(client, NULL);
-    (*owner_count(http, target))--;
-    http->holding.count--;
+    holding_unreserve(http, target);
     target->held.has_progressed = true;
     if (is_empty(&target->held))
         TAILQ_REMOVE(&http->holding.targets, target, held.entry);

@@ -136,6 +136,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     RB_INIT(&http->challenges);
     targets_init(http);
     holding_init(http);
+    tickets_init(http);
     ASSERT(uv_timer_init(loop, &http->sweep) == 0 && uv_idle_init(loop, &http->next) == 0);
     ASSERT(uv_timer_init(loop, &http->limits) == 0);
     http->sweep.data = http->limits.data = http->next.data = http;
@@ -152,6 +153,7 @@ void http_start(struct http *http)
     if (http->started)
         return;
     http->started = true;
+    tickets_start(http);
     shed_connections(http);
     if (http->has_plain)
         ASSERT(uv_listen((uv_stream_t *)&http->plain.tcp, BACKLOG, on_connection) == 0);
@@ -164,6 +166,7 @@ void http_stop(struct http *http)
     http->stopping = true;
     h2_stop(http);
     holding_retry(http);
+    tickets_stop(http);
     if (http->has_plain)
         close_listener(&http->plain);
     if (http->has_secure)

@@ -25,6 +25,10 @@ bool http_set_challenge(void *http, struct bytes key, struct bytes value);
 bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
 bool http_set_proxy_protocol(void *http, struct bytes key, struct bytes value);
 bool http_set_on_demand(void *http, struct bytes key, struct bytes value);
+bool http_set_limit(void *http, struct bytes key, struct bytes value);
+bool http_set_peers(void *http, struct bytes key, struct bytes value);
+/* If `message` is the greeting of another proxy, serves a duplicate of `fd` and returns true. */
+bool http_accept_peer(void *http, int fd, struct bytes message);
 /* Puts the table changes into effect for subsequent requests. */
 void http_commit(struct http *http);
 

@@ -161,6 +161,7 @@ struct downstream {
     bool was_sent;     /* A pod may have received the request. */
     struct client_queue *held_in; /* A list of the target's `held`, or NULL. */
     TAILQ_ENTRY(downstream) in_held;
+    struct ticket *ticket;         /* NULL unless the backend limits the requests of each pod. */
     struct rate_client *rate;      /* Counts the request toward its Ingress's limits, or is NULL. */
     struct login *login;           /* Not NULL while the password is being verified. */
     char *realm;                   /* For the response if that password is wrong. */
@@ -225,6 +226,7 @@ struct http {
     struct rate_limiter *limiter;
     struct logins *logins; /* NULL in the API proxy. */
     struct holding holding;
+    struct tickets *tickets;
     http_report_fn *report; /* NULL in the API proxy. */
     void *report_context;
 };
@@ -257,6 +259,24 @@ bool holding_join(struct downstream *client);
 void holding_end(struct downstream *client);
 /* Tries the waiting requests again in the next loop iteration. */
 void holding_retry(struct http *http);
+/* Returns true if the request's route has no ready pod. */
+bool holding_awaits_start(const struct downstream *client);
+/* Counts a waiting request against its namespace's limit. Returns false if that is reached. */
+bool holding_reserve(struct http *http, const struct target *target);
+void holding_unreserve(struct http *http, const struct target *target);
+void holding_suspend(struct downstream *client); /* Enters CLIENT_HELD. */
+
+/* limits/tickets.c */
+void tickets_init(struct http *http);
+void tickets_start(struct http *http);
+void tickets_stop(struct http *http);
+/* Checks the waiting requests against the table in the next loop iteration. */
+void tickets_review(void *http);
+/* Returns false if the backend has no limit or no pod to wait for. Otherwise the request waits for
+ * `exchange_connect`, or has been rejected, and the client may be freed. */
+bool ticket_begin(struct downstream *client);
+/* Gives up the request's place in the queue or at its pod, if it has one. */
+void ticket_end(struct downstream *client);
 
 /* http.c: schedules `downstream_take_request`, or `subrequest_conclude` in CLIENT_LOGIN, for the
  * next loop iteration, so that thousands of pipelined requests do not recurse. */
@@ -339,6 +359,7 @@ void exchange_choose(struct downstream *client, struct target *version);
 void exchange_begin_internal(struct downstream *client, struct target *target);
 /* Starts the request. Its head is in `sent`, and the start of its body is in `input`. */
 void exchange_begin(struct downstream *client);
+void exchange_connect(struct downstream *client); /* Continues it once it has a pod. */
 /* Sends the request over a channel to the agent instead of to a pod. Takes the channel. */
 void exchange_attach(struct downstream *client, struct stream *channel);
 /* Forwards more body or tunnel data. */

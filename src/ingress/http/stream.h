@@ -83,6 +83,8 @@ void stream_set_timeout(struct stream *stream, int timeout_ms);
 /* Starts sending a TCP keepalive probe every second. Returns false once the peer's host has
  * acknowledged nothing for about 3 s, and all that it sent has been read. */
 bool stream_probe(struct stream *stream);
+/* Returns true if the stream is paused, and so has not noticed that its peer has closed it. */
+bool stream_has_hung_up(const struct stream *stream);
 
 /* Per-connection state that stays attached to a stream even when its event callbacks are
  * replaced. */

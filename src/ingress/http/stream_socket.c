@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <string.h>
 
 #include <sys/ioctl.h>
@@ -67,6 +68,13 @@ bool stream_probe(struct stream *stream)
     stream->is_probed = true;
     (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size_bytes);
     return info.tcpi_probes < PROBES_MAX && info.tcpi_retransmits < RETRANSMISSIONS_MAX;
+}
+
+bool stream_has_hung_up(const struct stream *stream)
+{
+    struct pollfd hangup = {.events = POLLRDHUP};
+    return stream->paused && stream->part == NULL &&
+           uv_fileno((const uv_handle_t *)&stream->tcp, &hangup.fd) == 0 && poll(&hangup, 1, 0) > 0;
 }
 
 uint32_t stream_destination(struct stream *stream)

@@ -40,7 +40,10 @@ static struct target *find_server(struct downstream *client, const struct route 
     const struct forward_auth *auth = &route->access->forward;
     if (auth->backend[0] != '\0') {
         buf_append_text(path, auth->path);
-        return target_new_unlisted(http, auth->backend, client->target->timeout_ms);
+        struct target *server =
+            target_new_unlisted(http, auth->backend, client->target->timeout_ms);
+        server->owner_hash = client->target->owner_hash;
+        return server;
     }
     size_t count = http->found_count;
     const struct route *routes = routes_at(http->routes, &count, route->ip);

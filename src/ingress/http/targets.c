@@ -359,6 +359,7 @@ void http_commit(struct http *http)
     struct route_set *set;
     certificates_reindex(http->certificates);
     holding_retry(http);
+    tickets_review(http);
     if (!http->routes_stale)
         return;
     http->routes_stale = false;

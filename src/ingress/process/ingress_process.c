@@ -109,7 +109,8 @@ static void report_counts(struct ingress *ingress, bool all)
 static void on_full_table(void *context)
 {
     struct ingress *ingress = context;
-    dns_server_start(ingress->dns_server);
+    dns_server_start(ingress->dns_server,
+                     (struct dns_tcp_handover){http_accept_peer, ingress->http});
     http_start(ingress->http);
     report_counts(ingress, true); /* Report all counters, because the agent may have restarted. */
 }
@@ -179,6 +180,8 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
                   [INGRESS_PROXY_PROTOCOL] = {http_set_proxy_protocol, ingress->http},
                   [INGRESS_CHALLENGE] = {http_set_challenge, ingress->http},
                   [INGRESS_ON_DEMAND] = {http_set_on_demand, ingress->http},
+                  [INGRESS_LIMIT] = {http_set_limit, ingress->http},
+                  [INGRESS_PEERS] = {http_set_peers, ingress->http},
                   [INGRESS_ROUTES] = {http_set_routes, ingress->http},
                   [INGRESS_CERTIFICATE] = {http_set_certificate, ingress->http}},
         .context = ingress,

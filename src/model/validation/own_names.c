@@ -17,6 +17,7 @@
 #include "model/decode/workload.h"
 #include "model/object/acme.h"
 #include "model/object/canary.h"
+#include "model/object/concurrency.h"
 #include "model/object/local_ports.h"
 #include "model/object/revision.h"
 #include "model/object/volume.h"
@@ -59,6 +60,12 @@ static bool is_idle_seconds(const char *text)
 {
     const unsigned long long seconds = is_number(text) ? strtoull(text, NULL, 10) : 0;
     return seconds > 0 && seconds <= MODEL_IDLE_CONNECTION_S_MAX;
+}
+
+static bool is_request_limit(const char *text)
+{
+    const unsigned long long count = is_number(text) ? strtoull(text, NULL, 10) : 0;
+    return count > 0 && count <= MODEL_CONCURRENT_REQUESTS_MAX;
 }
 
 static bool is_time(const char *text)
@@ -308,6 +315,9 @@ const struct model_own_name model_own_names[] = {
      "Also resolves the Service's name with dots in place of dashes.", FLAG},
     {MODEL_ANNOTATION_AUTH_SERVER, &services,
      "Lets the Ingresses of all namespaces name it in auth-url.", FLAG},
+    {MODEL_ANNOTATION_MAX_REQUESTS, &services,
+     "Limits the concurrent Ingress and Gateway requests of each pod. Further requests wait.",
+     .fits = is_request_limit, .expected = "a number from 1 to 1000"},
     {MODEL_ANNOTATION_FLOATING_ADDRESS, &balancers,
      "The address from an AddressPool. Set it to auto to get one.", .fits = is_floating_address,
      .expected = "an IPv4 address or \"" MODEL_FLOATING_ADDRESS_AUTO "\""},

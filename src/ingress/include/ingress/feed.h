@@ -74,11 +74,19 @@ enum ingress_frame_kind {
     /* Key: "r/" and the key of some routes, or "b/" and the key of a backend without its ":PORT".
      * Value: any byte. The pods of these routes start on demand, so requests wait for them. */
     INGRESS_ON_DEMAND,
+    /* Key: that of a backend. Value: u32 concurrent requests per pod. Backends whose keys are equal
+     * up to the colon count together. */
+    INGRESS_LIMIT,
+    /* Key: empty. Value: bytes with the valid greetings, of which this proxy sends the first
+     * (proto/request-queues.md). Then for each node: u32 IP, u16 port, and u8 is dead. */
+    INGRESS_PEERS,
     INGRESS_KINDS_COUNT,
 };
 
 /* Which plain HTTP requests a route redirects to HTTPS. */
 enum ingress_redirect { INGRESS_REDIRECT_NONE, INGRESS_REDIRECT_ALL, INGRESS_REDIRECT_TLS_HOSTS };
+
+#define INGRESS_GREETING_BYTES 44
 
 #define INGRESS_MIRROR_ALL 1000000
 

@@ -1,0 +1,84 @@
+#include "limit_entries.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addresses/subnet.h"
+#include "base/big_endian.h"
+#include "base/bytes.h"
+#include "base/integer.h"
+#include "dns/resolve.h"
+#include "ingress/feed.h"
+#include "model/encoding/json_slice.h"
+#include "model/kind.h"
+#include "model/object/concurrency.h"
+#include "seal/at_rest.h"
+#include "service_entries.h"
+
+/* Returns 0 if the Service has no valid limit. */
+static uint32_t request_limit_of(const struct core *core, const struct service *service)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    buf_auto_t key = BUF_INIT;
+    struct core_object object;
+    buf_printf(&key, "%s%s", model_key_prefix(&model_kind_service, service->namespace_name, prefix),
+               service->name);
+    if (service->spec == NULL || !core_object(core, buf_text(&key), &object))
+        return 0;
+    const struct bytes quoted = slice_annotation(object.body, MODEL_ANNOTATION_MAX_REQUESTS);
+    if (quoted.size_bytes < 2 || quoted.data[quoted.size_bytes - 1] != '"')
+        return 0;
+    const unsigned long count = strtoul((const char *)quoted.data + 1, NULL, 10);
+    return count <= MODEL_CONCURRENT_REQUESTS_MAX ? (uint32_t)count : 0;
+}
+
+void table_entries_of_limit(const struct core *core, const struct service *service,
+                            struct buf *frames)
+{
+    const uint32_t limit = request_limit_of(core, service);
+    uint8_t value[4];
+    store_be(value, limit, 4);
+    for (size_t i = 0; limit > 0 && i < service->spec->ports_count; i++) {
+        const struct model_service_port *port = &service->spec->ports[i];
+        char number[8], auth[32], key[INGRESS_PROXY_BACKEND_BYTES_MAX];
+        const char *const names[] = {number, auth, port->name};
+        (void)snprintf(number, sizeof(number), "%u", port->port);
+        (void)snprintf(auth, sizeof(auth), "%s" INGRESS_PROXY_AUTH_SUFFIX, number);
+        for (size_t j = 0; j < 3 && names[j][0] != '\0' && port->protocol == MODEL_PROTOCOL_TCP;
+             j++) {
+            (void)ingress_proxy_backend_key(service->namespace_name, service->name, names[j], key);
+            ingress_put_frame(frames, INGRESS_LIMIT, bytes_of_string(key),
+                              (struct bytes){value, sizeof(value)});
+        }
+    }
+}
+
+static bool put_proxy_peer(void *value, const struct core_member *member)
+{
+    struct subnet subnet;
+    if (member->banned || member->removed || member->superseded ||
+        member->status == CORE_MEMBER_LEFT || !subnet_decode(member->record->pod_subnet, &subnet))
+        return true;
+    ingress_put_u32(value, load_be32(subnet.network.ip + 12) + 1); /* The pods' gateway. */
+    ingress_put_u16(value, DNS_PORT);
+    ingress_put_u8(value, member->status == CORE_MEMBER_DEAD);
+    return true;
+}
+
+void table_entries_of_peers(const struct core *core, const struct seal_cluster *cluster,
+                            struct buf *frames)
+{
+    buf_auto_t value = BUF_INIT;
+    uint8_t greeting[INGRESS_GREETING_BYTES];
+    memset(greeting, 0xff, sizeof(greeting)); /* No DNS server takes this header for a query. */
+    ingress_put_u32(&value, (uint32_t)(cluster->keys_count * sizeof(greeting)));
+    for (size_t i = 0; i < cluster->keys_count; i++) {
+        seal_text_derive(cluster->keys[(cluster->primary + i) % cluster->keys_count].bytes,
+                         "shoal request queues 1",
+                         greeting + sizeof(greeting) - SEAL_TEXT_KEY_BYTES);
+        buf_append(&value, greeting, sizeof(greeting));
+    }
+    core_each_member(core, put_proxy_peer, &value);
+    ingress_put_frame(frames, INGRESS_PEERS, (struct bytes){0}, bytes_of_buf(&value));
+}
