@@ -45,7 +45,7 @@ void tcp_parser_kill(struct tcp_parser *parser)
 static void on_idle(uv_timer_t *timer)
 {
     struct tcp_parser *parser = timer->data;
-    if (parser->user == NULL)
+    if (parser->user == NULL || parser->user == parser)
         tcp_parser_kill(parser);
 }
 
@@ -62,6 +62,22 @@ void tcp_parser_release(struct tcp_parser *parser)
             parser->is_kept = false;
     (void)uv_timer_start(&parser->idle_timer, on_idle,
                          parser->is_kept ? KEPT_IDLE_MS : EXTRA_IDLE_MS, 0);
+}
+
+static void on_interrupted(void *user, struct bytes packet, const struct error *error)
+{
+    if (error == NULL && packet.data[packet.size_bytes - 1] == PACKET_RESULT)
+        tcp_parser_release(user);
+    else if (error == NULL)
+        tcp_parser_kill(user);
+}
+
+void tcp_parser_interrupt(struct tcp_parser *parser)
+{
+    parser->user = parser;
+    parser->on_packet = on_interrupted;
+    (void)packet_send(parser->fd, PACKET_BROKEN, (struct bytes){NULL, 0});
+    (void)uv_timer_start(&parser->idle_timer, on_idle, EXTRA_IDLE_MS, 0);
 }
 
 static void reap(struct tcp_parser *parser)
@@ -112,6 +128,7 @@ static struct tcp_parser *parser_start(struct tcp_parsers *parsers, const char *
     *parser = (struct tcp_parser){.parsers = parsers,
                                   .namespace_name = mem_strdup(namespace_name),
                                   .process = process,
+                                  .started_ms = uv_now(parsers->loop),
                                   .fd = ends[0],
                                   .poll = MEM_NEW(uv_poll_t)};
     ASSERT(uv_poll_init(parsers->loop, parser->poll, parser->fd) == 0 &&
@@ -127,17 +144,19 @@ struct tcp_parser *tcp_parsers_find(struct tcp_parsers *parsers, const char *nam
                                     const void *pod, bool may_add, struct error *error)
 {
     struct tcp_parser *parser, *idle = NULL;
-    size_t pod_count = 0;
+    size_t pod_count = 0, busy_count = 0;
     bool has_any = false;
     TAILQ_FOREACH (parser, &parsers->all, link) {
         pod_count += parser->pod == pod;
         if (parser->is_killed || strcmp(parser->namespace_name, namespace_name) != 0)
             continue;
         has_any = true;
+        busy_count += parser->user != NULL;
+        may_add = may_add && uv_now(parsers->loop) - parser->started_ms >= QUEUE_MS;
         if (idle == NULL && parser->user == NULL)
             idle = parser;
     }
-    if (pod_count >= TCP_QUERY_WORKERS_PER_POD_MAX)
+    if (pod_count >= (busy_count < TCP_QUERY_WORKERS_CROWDED ? TCP_QUERY_WORKERS_PER_POD_MAX : 1))
         return NULL;
     return idle == NULL && (may_add || !has_any) ? parser_start(parsers, namespace_name, error)
                                                  : idle;

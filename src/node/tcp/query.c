@@ -9,8 +9,6 @@
 #include "query_internal.h"
 #include "tcp/stream.h"
 
-/* A query waits this long for a busy worker before it starts another, so a burst needs only one. */
-#define QUEUE_MS       25
 #define SENT_BYTES_MAX (2 * PACKET_BYTES_MAX)
 
 struct tcp_query {
@@ -45,8 +43,10 @@ void tcp_query_cancel(struct tcp_query *query)
         return;
     if (query->is_queued)
         TAILQ_REMOVE(&query->parsers->waiting, query, link);
-    if (query->parser != NULL)
+    if (query->parser != NULL && query->is_workers_turn)
         tcp_parser_kill(query->parser);
+    else if (query->parser != NULL)
+        tcp_parser_interrupt(query->parser);
     tcp_stream_close(query->stream);
     uv_close((uv_handle_t *)&query->timer, on_closed);
 }
@@ -107,6 +107,7 @@ static void on_packet(void *user, struct bytes packet, const struct error *error
         tcp_stream_write(query->stream, packet);
         tcp_stream_limit_reads(query->stream, PACKET_INPUT_BYTES_MAX);
     } else {
+        query->is_workers_turn = true; /* So that it is killed. */
         finish(query, TCP_QUERY_INCONCLUSIVE, NULL, "a worker process sent an invalid message");
     }
 }

@@ -22,6 +22,12 @@ enum packet_type {
 #define PACKET_INPUT_BYTES_MAX ((size_t)64 << 10)
 #define PACKET_BYTES_MAX       ((size_t)72 << 10) /* With the overhead of TLS. */
 
+/* A query waits this long for a busy worker before it starts another, so a burst needs only one. It
+ * is also the least time between two starts in a namespace, because a start blocks the loop. */
+#define QUEUE_MS 25
+/* While a namespace has this many busy workers, each of its pods can take only one. */
+#define TCP_QUERY_WORKERS_CROWDED 32
+
 static inline bool packet_send(int fd, enum packet_type type, struct bytes body)
 {
     uint8_t last = (uint8_t)type;
@@ -39,6 +45,7 @@ struct tcp_parser {
     int fd;
     uv_poll_t *poll;
     uv_timer_t idle_timer;
+    uint64_t started_ms;
     bool is_kept; /* It stays for the namespace's next round of probes. */
     bool is_killed;
     /* NULL while it is idle. `on_packet` gets an error instead of a packet if the worker exited. */
@@ -62,5 +69,7 @@ struct tcp_parser *tcp_parsers_find(struct tcp_parsers *parsers, const char *nam
 /* Both end the use of a worker. Only one that has sent its result may be released. */
 void tcp_parser_release(struct tcp_parser *parser);
 void tcp_parser_kill(struct tcp_parser *parser);
+/* For a worker that waits for the pod: releases it if it soon sends a result, or else kills it. */
+void tcp_parser_interrupt(struct tcp_parser *parser);
 
 #endif

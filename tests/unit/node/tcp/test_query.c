@@ -30,13 +30,16 @@ static void obey(struct bytes setup, struct tcp_response *response, void *result
 {
     struct bytes data;
     const int order = tcp_response_read(response, &data) == TCP_READ_DATA ? data.data[0] : 0;
+    const bool is_stubborn = bytes_equal_string(data, "partial, then hang");
     if (order == 'c' || has_network())
         _exit(1);
     if (order == 'r' || order == 'w')
         (void)packet_send(agent_fd, order == 'r' ? PACKET_RESULT : PACKET_DATA, setup);
     if (order == 'd')
         (void)close(agent_fd);
-    if (order != 'o')
+    if (order == 'p')
+        (void)tcp_response_read(response, &data);
+    if (order != 'o' && (order != 'p' || is_stubborn))
         (void)sleep(600);
     *(pid_t *)result = getpid();
 }
@@ -57,7 +60,7 @@ static uv_loop_t loop;
 static int listener;
 static struct sockaddr_in address;
 static struct tcp_parsers *parsers;
-static const char pods[2];
+static const char pods[TCP_QUERY_WORKERS_CROWDED];
 
 struct attempt {
     struct tcp_query *query; /* NULL once it is done. */
@@ -172,6 +175,47 @@ START_TEST(a_silent_pod_gets_no_worker_and_no_more_time)
 }
 END_TEST
 
+static size_t busy_count(void)
+{
+    const struct tcp_parser *parser;
+    size_t count = 0;
+    TAILQ_FOREACH (parser, &parsers->all, link)
+        count += parser->user != NULL;
+    return count;
+}
+
+START_TEST(a_slow_pod_costs_no_new_worker)
+{
+    struct attempt attempt;
+    const pid_t pid = query_healthy_pod("a");
+    start(&attempt, "a", 1, _i == 0 ? "partial" : "partial, then hang");
+    while (busy_count() == 0 || tcp_query_take_delay_ms(attempt.query) > 0)
+        (void)uv_run(&loop, UV_RUN_NOWAIT);
+    tcp_query_cancel(attempt.query);
+    while (busy_count() > 0)
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    ck_assert_int_eq(query_healthy_pod("a") == pid, _i == 0);
+}
+END_TEST
+
+START_TEST(a_namespace_gets_workers_slowly_and_then_one_per_pod)
+{
+    struct attempt attempts[2 * TCP_QUERY_WORKERS_CROWDED];
+    const int count = 2 * TCP_QUERY_WORKERS_CROWDED, pods_count = count / 4;
+    const uint64_t began_ms = uv_now(&loop);
+    for (int i = 0; i < count; i++)
+        start(&attempts[i], "a", 1 + i % pods_count, "partial");
+    while (!TAILQ_EMPTY(&parsers->waiting) || busy_count() == 0) {
+        (void)uv_run(&loop, UV_RUN_ONCE);
+        ck_assert_uint_le(busy_count(), 1 + (uv_now(&loop) - began_ms) / QUEUE_MS);
+        ck_assert_int_lt((int)busy_count(), TCP_QUERY_WORKERS_CROWDED + pods_count);
+    }
+    (void)query_healthy_pod("a");
+    for (int i = 0; i < count; i++)
+        tcp_query_cancel(attempts[i].query);
+}
+END_TEST
+
 START_TEST(an_idle_worker_that_exits_is_replaced)
 {
     ck_assert_int_eq(kill(query_healthy_pod("a"), SIGKILL), 0);
@@ -192,6 +236,8 @@ int main(void)
     tcase_add_test(tcase, a_pod_stalls_only_its_share_of_workers);
     tcase_add_test(tcase, a_silent_pod_gets_no_worker_and_no_more_time);
     tcase_add_test(tcase, an_idle_worker_that_exits_is_replaced);
+    tcase_add_loop_test(tcase, a_slow_pod_costs_no_new_worker, 0, 2);
+    tcase_add_test(tcase, a_namespace_gets_workers_slowly_and_then_one_per_pod);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
