@@ -13,9 +13,10 @@ uint64_t model_quota_milli(const json_t *quantity)
 {
     uint64_t milli = 0;
     const char *text = json_string_value(quantity);
-    if (text == NULL || model_quantity_parse_milli(text, &milli) != MODEL_QUANTITY_OK)
-        return 0;
-    return milli;
+    const enum model_quantity_result result =
+        text != NULL ? model_quantity_parse_milli(text, &milli) : MODEL_QUANTITY_SYNTAX;
+    /* From 9Pi, a valid number of bytes has too many thousandths. */
+    return result == MODEL_QUANTITY_OK ? milli : result == MODEL_QUANTITY_TOO_LARGE ? INT64_MAX : 0;
 }
 
 const char *model_quota_format(const char *resource, uint64_t milli,

@@ -303,6 +303,18 @@ START_TEST(a_limit_of_zero_is_no_limit)
 }
 END_TEST
 
+START_TEST(a_huge_quantity_does_not_count_as_zero)
+{
+    again("POST", QUOTAS,
+          QUOTA("\"hard\":{\"requests.storage\":\"1Gi\",\"limits.memory\":\"1Ei\"}"), 201);
+    again("POST", "/api/v1/namespaces/default/persistentvolumeclaims",
+          "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+          "\"resources\":{\"requests\":{\"storage\":\"1Ei\"}}}}",
+          403);
+    again("POST", PODS, POD("good", "\"limits\":{\"memory\":\"1Gi\"}"), 201);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/quotas");
@@ -322,6 +334,7 @@ int main(void)
     tcase_add_test(c, an_oversized_namespace_accepts_only_deletions);
     tcase_add_test(c, a_quota_counts_huge_pages_in_bytes);
     tcase_add_loop_test(c, a_limit_of_zero_is_no_limit, 0, 2);
+    tcase_add_test(c, a_huge_quantity_does_not_count_as_zero);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
