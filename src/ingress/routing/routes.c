@@ -323,6 +323,8 @@ bool routes_fold(struct bytes target, struct buf *folded)
     for (size_t at = 0;;) {
         bool is_end = at == path.size_bytes;
         uint8_t literal = is_end ? '/' : path.data[at];
+        /* Jetty and IIS decode "%u002e". */
+        is_unclear = is_unclear || (literal == '%' && percent_escaped_at(path, at) < 0);
         uint8_t byte = is_end ? '/' : take_folded(path, &at);
         in_parameters = byte == ';' || byte == '?' || byte == '#' || (in_parameters && byte != '/');
         in_literal_parameters = literal == ';' || (in_literal_parameters && literal != '/');

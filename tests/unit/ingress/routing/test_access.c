@@ -145,6 +145,9 @@ static const struct {
     {"/admin%3Fx", true},
     {"/x/..%09/admin", true},
     {"/a%20b/%C3%A0[1]|?\xa0", false},
+    {"/%u0061dmin", true},
+    {"/x/%%32e%%32e/admin", true},
+    {"/100%25?%", false},
     {"/exact;x", true},
     {"/caf%c3%a9", true},
 };
