@@ -77,11 +77,23 @@ _port_of_the_host_stays() {
     _port_leads_to 80 shop
 }
 
+_port_conflicts() { machine_exec m1 shoal get node m1 -o json | jq -r '.status.conditions[] | select(.type == "ServicePortInUse").message'; }
+_port_of_a_backend_is_no_conflict() {
+    machine_exec m1 shoal create namespace edge
+    _port_server edge web 80 1 | sed 's/Port: 80/&88/g; s/httpd/& -p 8088/; s/nodeSelector/hostNetwork: true, &/' | machine_exec m1 shoal apply -f -
+    _port_leads_to 8088 edge
+    _port_balancer edge 8088 | machine_exec m1 shoal apply -f -
+    expect_soon_match 45 "a Service for another port" 8088 _port_conflicts
+    _port_balancer edge 8088 | sed 's/targetPort: 80/&88/' | machine_exec m1 shoal apply -f -
+    expect_soon_match 45 "a Service for the same port" '^$' _port_conflicts
+}
+
 case_each_port_of_a_node_has_one_owner() {
     given_disposable_cluster
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     mkdir -p "$MACHINES_DIR/shared/host"
     echo host >"$MACHINES_DIR/shared/host/index.html"
+    _port_of_a_backend_is_no_conflict
     _port_tenants_create
     _port_of_a_namespace_stays
     _port_of_the_host_stays

@@ -525,6 +525,17 @@ static void on_retry(uv_timer_t *timer)
     wake(feed);
 }
 
+/* Returns true if a backend, such as a pod with hostNetwork, has the same port on this node. */
+static bool is_served_directly(const struct service_feed *feed,
+                               const struct podnet_frontend *frontend)
+{
+    for (size_t i = 0; i < frontend->backends_count; i++)
+        if (frontend->backends[i].ip == load_be32(feed->agent->local_address.ip + 12) &&
+            frontend->backends[i].port == frontend->port)
+            return true;
+    return false;
+}
+
 static void note_port_conflicts(struct service_feed *feed, const struct podnet_owner *owner,
                                 const char *name)
 {
@@ -532,7 +543,8 @@ static void note_port_conflicts(struct service_feed *feed, const struct podnet_o
     for (size_t i = 0; i < owner->frontends_count; i++) {
         const struct podnet_frontend *frontend = &owner->frontends[i];
         /* A process on 127.0.0.1 leaves the port's other addresses to the Service. */
-        if (frontend->rejected != NULL && frontend->ip != INADDR_LOOPBACK)
+        if (frontend->rejected != NULL && frontend->ip != INADDR_LOOPBACK &&
+            !is_served_directly(feed, frontend))
             buf_printf(&text, ", %s port %u of Service %s", frontend->rejected, frontend->port,
                        name);
     }
