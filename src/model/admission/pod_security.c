@@ -124,7 +124,8 @@ static void violate(struct walk *walk, enum rule rule, const struct model_path *
 {
     if (rules[rule].privilege != NULL)
         walk->privileges |= (model_privileges_t)1 << rule;
-    if (rules[rule].level == MODEL_POD_SECURITY_BASELINE)
+    /* A probe with a host connects from the pod's network namespace, so it gains nothing. */
+    if (rules[rule].level == MODEL_POD_SECURITY_BASELINE && rule != RULE_PROBE_HOST)
         walk->beyond_baseline = rules[rule].name;
     if (walk->checker == NULL || walk->security->level < rules[rule].level ||
         walk->security->minor < rules[rule].since)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "model/admission/grants.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/workload.h"
 #include "support.h"
@@ -266,6 +267,17 @@ START_TEST(a_workload_lists_its_privileges)
 }
 END_TEST
 
+START_TEST(a_confined_namespace_allows_a_probe_host)
+{
+    static const char pod[] = "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"spec\":{\"containers\":[{"
+                              "\"livenessProbe\":{\"tcpSocket\":{\"host\":\"127.0.0.1\"}}}]}}";
+    buf_auto_t reason = BUF_INIT;
+    ck_assert_int_eq(
+        model_excess_of((struct bytes){(const uint8_t *)pod, sizeof(pod) - 1}, NULL, &reason),
+        MODEL_EXCESS_NONE);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/pod_security");
@@ -274,6 +286,7 @@ int main(void)
     tcase_add_test(tcase, a_template_is_checked_at_its_path);
     tcase_add_test(tcase, namespace_labels_select_the_level);
     tcase_add_test(tcase, a_workload_lists_its_privileges);
+    tcase_add_test(tcase, a_confined_namespace_allows_a_probe_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
