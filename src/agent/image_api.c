@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/share.h"
@@ -15,6 +16,7 @@
 #include "images/prune.h"
 #include "images/pulls.h"
 #include "jobs.h"
+#include "model/object/upload_part.h"
 
 /* The client is paused while this much of its archive waits to be extracted. */
 #define QUEUED_BYTES_MAX ((size_t)1 << 20)
@@ -151,6 +153,9 @@ static int announce(struct upload *upload, struct error *error)
     if (references->count == 0)
         return error_set(error, ERROR_INVALID,
                          "an image of a namespace needs a name, and the archive has none");
+    if (references->count == 1 &&
+        string_has_prefix(references->items[0], MODEL_UPLOAD_PART_IMAGE "@"))
+        image_strings_fini(references);
     return namespace_images_announce(upload->agent, upload->namespace_name, references, load_done,
                                      upload, error);
 }

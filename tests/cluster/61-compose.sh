@@ -270,3 +270,35 @@ YAML
     expect_equal "the kept image" compose.shoal.dev/default/plain:built \
         "$(compose_run one get deployment plain -o 'jsonpath={.spec.template.spec.containers[0].image}')"
 }
+
+case_up_uploads_large_directories() {
+    local dir before
+    given_disposable_cluster
+    compose_write big <<'YAML'
+services:
+  reader: {SLEEPER, user: '1000', volumes: ['./models:/m:ro', './models/a.gguf:/a:ro']}
+  writer: {SLEEPER, user: '1000', volumes: ['./work:/w']}
+YAML
+    dir=$MACHINES_DIR/shared/big
+    mkdir -p "$dir/models/sub/empty"
+    head -c 2000000 /dev/urandom >"$dir/models/a.gguf"
+    echo 1 | tee "$dir/models/sub/"{run,gone,edited} >/dev/null
+    chmod 700 "$dir/models/sub/run"
+    ln -s /bin "$dir/models/link"
+    cp -a "$dir/models" "$dir/work"
+    head -c 17000000 /dev/urandom >"$dir/models/part"
+    compose_run big up
+    compose_run big exec deployment/reader -- sh -ec 'test -s /a -a -x /m/sub/run -a -L /m/link -a -d /m/sub/empty'
+    compose_run big exec deployment/writer -- sh -ec 'test -x /w/sub/run -a -L /w/link; echo mine >>/w/a.gguf'
+    before=$(compose_pod reader && compose_pod writer)
+    expect_no_match "an unchanged project" Uploaded "$(compose_run big up 2>&1)"
+    expect_equal "the pods" "$before" "$(compose_pod reader && compose_pod writer)"
+    echo 2 | tee -a "$dir/work/a.gguf" | tee "$dir"/{models,work}/sub/edited >/dev/null
+    rm "$dir"/{models,work}/sub/gone
+    expect_match "the changes" 'models: sent [0-9.]+ ?[kK]' "$(compose_run big up 2>&1)"
+    compose_run big exec deployment/reader -- sh -ec 'grep 2 /m/sub/edited; test ! -e /m/sub/gone'
+    compose_run big exec deployment/writer -- sh -ec 'grep 2 /w/sub/edited; test ! -e /w/sub/gone; tail -c 5 /w/a.gguf | grep mine'
+    compose_run big rollback
+    compose_run big exec deployment/reader -- grep 1 /m/sub/gone
+    compose_run big exec deployment/writer -- sh -ec 'grep 1 /w/sub/gone; tail -c 5 /w/a.gguf | grep mine'
+}

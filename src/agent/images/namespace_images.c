@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/memory_auto.h"
+#include "image/sharing.h"
 #include "image_scope.h"
 #include "model/pod/build_pod.h"
 #include "model/pod/local_image.h"
@@ -147,6 +148,7 @@ int namespace_images_find(struct agent *agent, const char *namespace_name, const
 struct usage_count {
     size_t images_count, tags_count;
     uint64_t size_bytes;
+    struct image_strings digests;
 };
 
 static void count_object(void *context, const struct loaded_image *image)
@@ -155,6 +157,8 @@ static void count_object(void *context, const struct loaded_image *image)
     usage->tags_count += image->is_tag;
     usage->images_count += !image->is_tag;
     usage->size_bytes += image->is_tag ? 0 : image->size_bytes;
+    if (!image->is_tag)
+        image_strings_add(&usage->digests, image->digest);
 }
 
 static int check_limits(struct agent *agent, const char *namespace_name,
@@ -166,9 +170,11 @@ static int check_limits(struct agent *agent, const char *namespace_name,
     for (size_t i = 0; i < count; i++)
         if (!find_object(agent, images[i].name, &existing))
             count_object(&usage, &images[i]);
+    const uint64_t shared_bytes = image_store_shared_bytes(agent->image_store, &usage.digests);
+    image_strings_fini(&usage.digests);
     if (usage.images_count <= NAMESPACE_IMAGES_COUNT_MAX &&
         usage.tags_count <= NAMESPACE_IMAGES_TAGS_MAX &&
-        usage.size_bytes <= NAMESPACE_IMAGES_BYTES_MAX)
+        usage.size_bytes <= NAMESPACE_IMAGES_BYTES_MAX + shared_bytes)
         return 0;
     return error_set(error, ERROR_LIMIT,
                      "namespace %s is limited to %d images with %d names and %u GiB in total; "

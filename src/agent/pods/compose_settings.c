@@ -40,13 +40,15 @@ static struct runtime_probe probe_of(const struct image_health_check *check)
                                   .failure_threshold = setting_of(failing_ms / period_ms + 1, 1)};
 }
 
-/* Returns the directory with the files of a ConfigMap or Secret volume, or NULL for other names. */
+/* Returns `runtime_mount.files_dir` for a ConfigMap, Secret or image volume, or else NULL. */
 static const char *files_dir_of(struct podspec *podspec, const char *name)
 {
     buf_auto_t path = BUF_INIT;
     for (size_t i = 0; i < podspec->spec.volumes_count; i++) {
-        if (podspec->spec.volumes[i].kind != MODEL_VOLUME_FILES ||
-            strcmp(podspec->spec.volumes[i].name, name) != 0)
+        const struct model_volume *volume = &podspec->spec.volumes[i];
+        if (volume->kind == MODEL_VOLUME_IMAGE && strcmp(volume->name, name) == 0)
+            return podspec->pod.volumes[i].name;
+        if (volume->kind != MODEL_VOLUME_FILES || strcmp(volume->name, name) != 0)
             continue;
         buf_printf(&path, "%s/" CONFIG_FILES_DATA_LINK, podspec->pod.volumes[i].host_path);
         return (const char *)arena_copy(&podspec->arena, path.data, path.size_bytes).data;

@@ -27,6 +27,7 @@ struct upload {
     uint64_t size_bytes; /* Archive size; CLIENT_BODY_UNKNOWN for a pipe. */
     uint64_t sent_bytes;
     wall_ms_t shown_wall_ms;
+    bool is_quiet;
 };
 
 static void show_progress(struct upload *upload)
@@ -121,9 +122,21 @@ static int send_archive(struct upload *upload, const struct images_scope *scope,
     output_progress_end(upload->cli);
     if (result < 0)
         return -1;
-    print_loaded(upload, scope, &response);
+    if (!upload->is_quiet)
+        print_loaded(upload, scope, &response);
     client_response_fini(&response);
     return 0;
+}
+
+int images_load_stream(const struct images_scope *scope, const char *name, FILE *file,
+                       struct error *error)
+{
+    struct upload upload = {.cli = scope->cli,
+                            .name = name,
+                            .file = file,
+                            .size_bytes = CLIENT_BODY_UNKNOWN,
+                            .is_quiet = true};
+    return send_archive(&upload, scope, error);
 }
 
 static int load(const struct images_scope *scope, const char *path, struct error *error)

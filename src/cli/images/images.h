@@ -46,6 +46,9 @@ int images_pull_digest(const struct images_scope *scope, const char *image, stru
 /* Requests that the agent pull an image, shows progress, and appends the node's name to `node`. */
 int images_pull_one(const struct images_scope *scope, const char *image, struct buf *node,
                     struct error *error);
+/* Loads the archive in `file`, and shows only the progress, after `name`. */
+int images_load_stream(const struct images_scope *scope, const char *name, FILE *file,
+                       struct error *error);
 /* Prints the name that a pod needs for an image of a namespace, if that differs from `name`. */
 void images_note_local_name(const struct images_scope *scope, const char *name);
 

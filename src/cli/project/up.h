@@ -156,8 +156,10 @@ void up_explain(const struct up *up, const struct up_service *service);
  * What a bind mount becomes depends on the local files, so it can change although the Compose file
  * has not. `live` may be NULL. */
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
-/* Keeps each directory of the project in the PVC that it has. That may replace all manifests. */
+/* Keeps each directory of the project in its PVC or hostPath. That may replace all manifests. */
 int up_keep_claims(struct up *up, struct error *error);
+/* Uploads what the selected services mount, and puts the digests in their final manifests. */
+int up_upload(struct up *up, struct error *error);
 /* Returns true if the workload can write to storage that outlives its pods. */
 bool up_writes_data(const json_t *workload);
 /* Raises the request of a PVC's `manifest` to that of the `live` one, which cannot shrink. */

@@ -62,7 +62,10 @@ static void count_pod(const struct up *up, const struct up_service *service, con
     census->restarts_count += state.restarts;
     if (!state.healthy)
         census->unready = pod;
-    if (state.tone == TONE_BAD || field_text(pod, "spec.nodeName")[0] == '\0') {
+    const bool cannot_mount =
+        !state.healthy && (strstr(pod_state_message(pod), "hostPath ") != NULL ||
+                           strstr(pod_state_message(pod), "cannot copy files") != NULL);
+    if (state.tone == TONE_BAD || cannot_mount || field_text(pod, "spec.nodeName")[0] == '\0') {
         census->troubled = pod;
         census->troubled_state = state;
     }

@@ -2,7 +2,9 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "compose/groups.h"
+#include "images/upload.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
@@ -87,11 +89,17 @@ int up_check_storage(const json_t *live, const json_t *manifest, struct error *e
 
 int up_keep_claims(struct up *up, struct error *error)
 {
-    json_auto_t *claims = json_array(), *names = json_object();
-    if (!compose_project_has_bind_claims(up->project.compose))
+    json_auto_t *claims = json_array(), *names = json_object(), *objects = NULL;
+    if (!compose_project_has_bind_claims(up->project.compose) &&
+        json_object_size(up->project.compose->uploads) == 0)
         return 0;
-    if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, claims, error) < 0)
+    if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, claims, error) < 0 ||
+        project_list(&up->project, &objects, error) < 0)
         return -1;
+    JSON_ARRAY_FOREACH (object, objects)
+        JSON_ARRAY_FOREACH (volume, field_at(compose_pod_spec(object), "volumes"))
+            if (field_text(volume, "hostPath.path")[0] == '/' && up_needs_administrator(object))
+                (void)json_object_set_new(names, field_text(volume, "hostPath.path"), json_true());
     JSON_ARRAY_FOREACH (claim, claims)
         if (project_annotation(claim, COMPOSE_ANNOTATION_BIND)[0] != '\0')
             (void)json_object_set_new(names, project_name(claim), json_true());
@@ -99,6 +107,39 @@ int up_keep_claims(struct up *up, struct error *error)
                ? 0
                : error_set(error, ERROR_INVALID,
                            "nothing was changed: the directories cannot keep their volumes");
+}
+
+static int upload_for_services(struct up *up, const struct upload_request *request,
+                               struct error *error)
+{
+    const struct project *project = &up->project;
+    const struct images_scope scope = {project->cli, project->client, project->namespace_name};
+    buf_auto_t reference = BUF_INIT;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        JSON_ARRAY_FOREACH (volume,
+                            field_at(compose_pod_spec(service->compose->workload), "volumes")) {
+            if (service->stage == UP_SKIPPED ||
+                strcmp(field_text(volume, "image.reference"), request->name) != 0)
+                continue;
+            if (reference.size_bytes == 0 && images_upload(&scope, request, &reference, error) < 0)
+                return -1;
+            (void)json_object_set_new(field_at(volume, "image"), "reference",
+                                      json_string(buf_text(&reference)));
+        }
+    }
+    return 0;
+}
+
+int up_upload(struct up *up, struct error *error)
+{
+    JSON_OBJECT_FOREACH (name, path, up->project.compose->uploads) {
+        const struct upload_request request = {
+            .path = json_text(path), .name = name, .is_dry_run = up->project.is_dry_run};
+        if (upload_for_services(up, &request, error) < 0)
+            return -1;
+    }
+    return 0;
 }
 
 bool up_writes_data(const json_t *workload)

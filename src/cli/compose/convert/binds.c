@@ -14,7 +14,7 @@
     "shared between nodes or backed up"
 #define COPY_NOTE                                                                                  \
     "services get copies of the project's files: a directory becomes a volume, which keeps what "  \
-    "is written to it, and a single file is read-only"
+    "is written to it even if the local file changes, and a single file is read-only"
 
 static bool is_local(const struct conversion *conversion, const char *path)
 {
@@ -70,15 +70,21 @@ static bool is_missing(const char *path)
     return stat(path, &info) < 0 && errno == ENOENT;
 }
 
+/* Returns true if a workload already mounts the path from its node, where it may have data. */
+static bool stays_on_host(const struct conversion *conversion, const char *path)
+{
+    return has_key(conversion->source->existing_claims, path);
+}
+
 /* Returns true if a directory is missing or can be copied, so that a PVC stands in for it. */
-static bool may_become_claim(const char *path)
+static bool may_become_claim(const struct conversion *conversion, const char *path)
 {
     struct files files;
     struct error ignored = ERROR_INIT;
     bool is_copied =
         copies_read(path, &files, &ignored) == 0 && files.is_directory && !files.has_data;
     json_decref(files.items);
-    return is_copied || is_missing(path);
+    return (is_copied || is_missing(path)) && !stays_on_host(conversion, path);
 }
 
 /* Returns the outermost bound directory that contains `path` and is written to, or else `path`.
@@ -89,7 +95,8 @@ static const char *claim_root(const struct conversion *conversion, const char *p
     JSON_OBJECT_FOREACH (other, is_written, conversion->binds) {
         if (path_is_within(root, other) && strcmp(other, root) != 0 &&
             is_local(conversion, other) && (json_is_true(is_written) || is_missing(other)) &&
-            strcmp(other, conversion->project->directory) != 0 && may_become_claim(other))
+            strcmp(other, conversion->project->directory) != 0 &&
+            may_become_claim(conversion, other))
             root = other;
     }
     return root;
@@ -161,7 +168,7 @@ static void mount_claim(struct service *service, const char *from, struct mount 
 static struct files classify(const struct service *service, const char *from, struct files files,
                              const struct model_path *path)
 {
-    if (json_array_size(files.items) > 0)
+    if (!copies_are_empty(&files))
         files.is_private = copies_note_foreign(service, from, path) || files.is_private;
     return files;
 }
@@ -178,7 +185,7 @@ static void mount_directory(struct service *service, const char *from, const str
 {
     bool is_written = is_written_below(service->conversion->binds, from) ||
                       strcmp(claim_root(service->conversion, from), from) != 0;
-    bool is_empty = json_array_size(files->items) == 0;
+    bool is_empty = copies_are_empty(files);
     if (is_written && files->has_data) {
         binds_mount_host(service, from, "Directory", mount, path);
     } else if (is_written && service->kind == SERVICE_DAEMON_SET && !is_empty) {
@@ -202,8 +209,8 @@ static void mount_directory(struct service *service, const char *from, const str
 static void mount_file(struct service *service, const char *from, const struct files *files,
                        const struct mount *mount, const struct model_path *path)
 {
-    static const char *const inputs[] = {".sql", ".sh",  ".ico", ".png",
-                                         ".jpg", ".gif", ".svg", NULL};
+    static const char *const inputs[] = {".sql", ".sh",   ".ico",         ".png",  ".jpg", ".gif",
+                                         ".svg", ".gguf", ".safetensors", ".onnx", NULL};
     const char *ending = strrchr(from, '.');
     bool has_data = files->has_data || path_is_within(mount->target, "/var/lib") ||
                     strstr(mount->target, "/data/") != NULL;
@@ -240,6 +247,8 @@ static void mount_local(struct service *service, const char *from, bool may_crea
                            : "");
         /* The type keeps a node that lacks the files from starting with an empty directory. */
         binds_mount_host(service, from, is_regular_file(from) ? "File" : "Directory", mount, path);
+    } else if (stays_on_host(service->conversion, from) && !is_missing(from)) {
+        binds_mount_host(service, from, files.is_directory ? "Directory" : "File", mount, path);
     } else if (files.is_directory) {
         mount_directory(service, from, &files, mount, path);
     } else {
@@ -312,7 +321,7 @@ json_t *binds_index(const struct conversion *conversion)
     JSON_OBJECT_FOREACH (path, is_written, inactive)
         if (json_is_true(is_written) && is_local(conversion, path) &&
             strcmp(path, conversion->project->directory) != 0 && !is_written_below(active, path) &&
-            may_become_claim(path))
+            may_become_claim(conversion, path))
             put(binds, path, json_true());
     return binds;
 }
@@ -345,7 +354,7 @@ static void mount_nested(struct service *service, const char *from, const json_t
         json_auto_t *holder = find_holder(conversion, other);
         json_auto_t *target = json_sprintf("%s%s", json_text(base), other + strlen(from));
         if (json_equal(holder, own) || is_hidden(service, json_text(base), json_text(target)) ||
-            !may_become_claim(other))
+            !may_become_claim(conversion, other))
             continue;
         mount_claim(service, other,
                     (struct mount){.target = json_text(target), .read_only = read_only}, path);

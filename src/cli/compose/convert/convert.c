@@ -224,6 +224,7 @@ void convert_project(struct compose_project *project, const json_t *image_volume
                                     .origins = json_object(),
                                     .mounts = json_object(),
                                     .image_volumes = image_volumes};
+    project->uploads = source_keep(source, json_object());
     conversion.binds = binds_index(&conversion);
     if (json_object_size(services) == 0)
         source_error(source, MODEL_PATH_ROOT, "the project has no active services");

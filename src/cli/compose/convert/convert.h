@@ -199,9 +199,10 @@ void binds_mount(struct service *service, const json_t *entry, struct mount moun
 void binds_mount_host(struct service *service, const char *from, const char *type,
                       const struct mount *mount, const struct model_path *path);
 
-/* The contents of a file or directory that is small enough for a ConfigMap. */
+/* A file or directory, with its contents if they fit in a ConfigMap. */
 struct files {
-    json_t *items; /* Objects with a relative `path`, `data` in base64, and a `mode`. */
+    json_t *items;      /* Objects with a relative `path`, `data` in base64, and a `mode`. */
+    const char *upload; /* Its path if they do not fit, or else NULL. */
     size_t size_bytes, entries_count;
     bool is_directory;
     bool is_private; /* Some file belongs in a Secret. */
@@ -215,6 +216,7 @@ int copies_read(const char *path, struct files *ret_files, struct error *error);
  * project. Its copy must be a Secret. */
 bool copies_note_foreign(const struct service *service, const char *from,
                          const struct model_path *path);
+bool copies_are_empty(const struct files *files);
 /* Mounts the files read-only. */
 void copies_mount(struct service *service, const struct files *files, const char *target,
                   const struct model_path *path);

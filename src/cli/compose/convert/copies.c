@@ -1,11 +1,14 @@
-/* Copies small files into ConfigMaps and Secrets: bind mounts, `configs` and `secrets`. */
+/* Copies small files into ConfigMaps and Secrets: bind mounts, `configs` and `secrets`. Larger
+ * bind mounts become image volumes, which `shoal up` uploads. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory_auto.h"
 #include "convert/convert.h"
@@ -13,11 +16,13 @@
 #include "model/pod/seed_volumes.h"
 #include "os/file.h"
 
-#define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
-#define ENTRIES_MAX      200                 /* Files and directories. It also bounds the depth. */
-#define MODE_PLAIN       0644
-#define MODE_EXECUTABLE  0755
-#define MODE_SHARED      0444 /* The default of configs and secrets. */
+#define COPIED_BYTES_MAX    ((size_t)512 << 10) /* Half of the limit for an object. */
+#define ENTRIES_MAX         200 /* Files and directories. It also bounds the depth. */
+#define UPLOAD_GIB_MAX      30  /* Both are within what a node accepts in an image archive. */
+#define UPLOAD_FILE_GIB_MAX 15
+#define MODE_PLAIN          0644
+#define MODE_EXECUTABLE     0755
+#define MODE_SHARED         0444 /* The default of configs and secrets. */
 
 json_t *copies_encode(struct bytes data)
 {
@@ -28,14 +33,23 @@ json_t *copies_encode(struct bytes data)
 
 /* ---- Reading */
 
+/* The files of a database are consistent only with each other, so two versions cannot be merged. */
+static bool looks_like_database(const char *name)
+{
+    static const char *const marks[] = {".db",        ".sqlite", ".sqlite3",   ".aof",
+                                        ".rdb",       ".mdb",    "PG_VERSION", "ibdata1",
+                                        "WiredTiger", "CURRENT", NULL};
+    const char *ending = strrchr(name, '.');
+    return string_in_list(ending != NULL ? ending : name, marks);
+}
+
 static bool looks_like_data(const char *name, const struct buf *content, bool is_alone)
 {
-    static const char *const endings[] = {".db",  ".sqlite", ".sqlite3", ".log", ".csv",
-                                          ".dat", ".jsonl",  ".aof",     ".rdb", NULL};
+    static const char *const endings[] = {".log", ".csv", ".dat", ".jsonl", NULL};
     const char *ending = strrchr(name, '.');
-    /* Within a directory, empty and binary files are usually placeholders and pictures. */
     bool is_opaque = content->size_bytes == 0 || strlen(buf_text(content)) < content->size_bytes;
-    return (is_alone && is_opaque) || (ending != NULL && string_in_list(ending, endings));
+    return looks_like_database(name) ||
+           (is_alone && (is_opaque || (ending != NULL && string_in_list(ending, endings))));
 }
 
 static bool has_private_word(const char *text)
@@ -72,8 +86,10 @@ bool copies_note_foreign(const struct service *service, const char *from,
     if (really_is_within(from, service->conversion->project->directory))
         return false;
     MEM_AUTO char *real_path = realpath(from, NULL);
-    source_note(service->source, path, "%s is outside the project, and is copied to a Secret",
-                real_path != NULL ? real_path : from);
+    source_note(
+        service->source, path,
+        "%s is outside the project, and is copied to a Secret, or to an image if it is large",
+        real_path != NULL ? real_path : from);
     return true;
 }
 
@@ -102,24 +118,13 @@ static int is_copied(const struct dirent *entry)
     return !string_in_list(entry->d_name, skipped);
 }
 
-static int read_entry(const char *path, const char *root, struct files *files, struct error *error)
+typedef int entry_reader(const char *path, const char *root, struct files *files,
+                         struct error *error);
+
+static int read_children(const char *path, const char *root, entry_reader *reader,
+                         struct files *files, struct error *error)
 {
-    struct stat info;
     MEM_AUTO struct dirent **entries = NULL;
-    if (stat(path, &info) < 0)
-        return error_set_errno(error, errno, "cannot read %s", path);
-    /* Docker would resolve such a link in the container, and never read this computer's file. */
-    if (!really_is_within(path, root))
-        return error_set(error, ERROR_LIMIT, "%s is a link that leaves the directory", path);
-    if (++files->entries_count > ENTRIES_MAX ||
-        (S_ISREG(info.st_mode) && files->size_bytes + (size_t)info.st_size > COPIED_BYTES_MAX))
-        return error_set(error, ERROR_LIMIT, "%s has more than %d files or %zu KiB", root,
-                         ENTRIES_MAX, COPIED_BYTES_MAX >> 10);
-    if (S_ISREG(info.st_mode))
-        return read_file(path, files->is_directory ? path + strlen(root) + 1 : "", &info, files,
-                         error);
-    if (!S_ISDIR(info.st_mode))
-        return error_set(error, ERROR_LIMIT, "%s is not a file or directory", path);
     files->is_directory = true;
     int count = scandir(path, &entries, is_copied, alphasort);
     int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", path) : 0;
@@ -127,16 +132,67 @@ static int read_entry(const char *path, const char *root, struct files *files, s
         buf_auto_t child = BUF_INIT;
         buf_printf(&child, "%s/%s", path, entries[i]->d_name);
         if (result == 0)
-            result = read_entry(buf_text(&child), root, files, error);
+            result = reader(buf_text(&child), root, files, error);
         free(entries[i]);
     }
     return result;
 }
 
+/* Fails unless a ConfigMap can hold the entry. Docker would resolve a link that leaves the
+ * directory in the container, and never read this computer's file. */
+static int read_entry(const char *path, const char *root, struct files *files, struct error *error)
+{
+    struct stat info;
+    if (stat(path, &info) < 0 || !really_is_within(path, root) ||
+        ++files->entries_count > ENTRIES_MAX ||
+        (S_ISREG(info.st_mode) && files->size_bytes + (size_t)info.st_size > COPIED_BYTES_MAX))
+        return -1;
+    if (S_ISREG(info.st_mode))
+        return read_file(path, files->is_directory ? path + strlen(root) + 1 : "", &info, files,
+                         error);
+    return read_children(path, root, read_entry, files, error);
+}
+
+/* Fails unless the entry can be uploaded. */
+static int survey_entry(const char *path, const char *root, struct files *files,
+                        struct error *error)
+{
+    struct stat info;
+    if (fstatat(AT_FDCWD, path, &info, path == root ? 0 : AT_SYMLINK_NOFOLLOW) < 0 ||
+        (S_ISREG(info.st_mode) && access(path, R_OK) < 0))
+        return error_set_errno(error, errno, "cannot read %s", path);
+    files->size_bytes += (size_t)info.st_size;
+    if (++files->entries_count > COMPOSE_UPLOAD_FILES_MAX ||
+        files->size_bytes > (size_t)UPLOAD_GIB_MAX << 30 ||
+        info.st_size > (off_t)UPLOAD_FILE_GIB_MAX << 30)
+        return error_set(error, ERROR_LIMIT,
+                         "%s has more than %d files, %d GiB, or %d GiB in one file", root,
+                         COMPOSE_UPLOAD_FILES_MAX, UPLOAD_GIB_MAX, UPLOAD_FILE_GIB_MAX);
+    if (S_ISDIR(info.st_mode))
+        return read_children(path, root, survey_entry, files, error);
+    files->has_data =
+        files->has_data || path == root || looks_like_database(strrchr(path, '/') + 1);
+    return S_ISREG(info.st_mode) || S_ISLNK(info.st_mode)
+               ? 0
+               : error_set(error, ERROR_LIMIT, "%s is not a file or directory", path);
+}
+
 int copies_read(const char *path, struct files *ret_files, struct error *error)
 {
     *ret_files = (struct files){.items = json_array()};
-    return read_entry(path, path, ret_files, error);
+    if (read_entry(path, path, ret_files, &ERROR_INIT) == 0)
+        return 0;
+    json_decref(ret_files->items);
+    *ret_files = (struct files){.items = NULL};
+    if (survey_entry(path, path, ret_files, error) < 0)
+        return -1;
+    ret_files->upload = path;
+    return 0;
+}
+
+bool copies_are_empty(const struct files *files)
+{
+    return files->upload == NULL && json_array_size(files->items) == 0;
 }
 
 /* ---- Objects */
@@ -183,11 +239,37 @@ static json_t *store_files(const struct files *files, const char *single_name, j
     return items;
 }
 
+/* Returns the settings of an image volume, whose name is the same on every computer. */
+static json_t *request_upload(struct service *service, const char *from, const char *target,
+                              const struct model_path *path)
+{
+    const struct compose_project *project = service->conversion->project;
+    char name[NAME_BYTES_MAX];
+    json_auto_t *origin = path_is_within(from, project->directory)
+                              ? json_string(from + strlen(project->directory))
+                              : json_sprintf(":%s%s", service->name, target);
+    convert_name(name, "%s%s", project->name, json_text(origin));
+    json_t *image =
+        json_sprintf("localhost/files/%s-%08x", name,
+                     (unsigned)hash64(json_text(origin), json_string_length(origin), 0));
+    put(project->uploads, json_text(image), json_string(from));
+    source_note(service->source, path, "`shoal up` uploads %s as the image %s", from,
+                json_text(image));
+    return json_pack("{s:o, s:s}", "reference", image, "pullPolicy", "IfNotPresent");
+}
+
+static const char *volume_type_of(const struct files *files)
+{
+    return files->upload != NULL ? "image" : files->is_private ? "secret" : "configMap";
+}
+
 /* Emits the object with the files, and returns the settings of a volume for it. */
 static json_t *emit_files(struct service *service, const struct files *files, const char *target,
                           const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
+    if (files->upload != NULL)
+        return request_upload(service, files->upload, target, path);
     json_auto_t *origin = json_sprintf("%s%s", service->result->name, target);
     json_t *body = json_object(), *items = store_files(files, "file", body);
     convert_name(name, "%s", json_text(origin));
@@ -203,8 +285,7 @@ static json_t *emit_files(struct service *service, const struct files *files, co
 void copies_mount(struct service *service, const struct files *files, const char *target,
                   const struct model_path *path)
 {
-    volumes_add(service, target, files->is_private ? "secret" : "configMap",
-                emit_files(service, files, target, path),
+    volumes_add(service, target, volume_type_of(files), emit_files(service, files, target, path),
                 &(struct mount){.target = target,
                                 .subpath = files->is_directory ? NULL : "file",
                                 .read_only = true});
@@ -216,10 +297,9 @@ void copies_deliver(struct service *service, const struct files *files, const ch
     char name[NAME_BYTES_MAX] = "";
     const json_t *listed = json_object_get(service->pod_annotations, MODEL_ANNOTATION_COPY_FILES);
     json_auto_t *sources = json_loads(listed != NULL ? json_text(listed) : "{}", 0, NULL);
-    if (json_array_size(files->items) > 0) {
+    if (!copies_are_empty(files)) {
         json_auto_t *settings = emit_files(service, files, target, path);
-        volumes_declare(service, target, files->is_private ? "secret" : "configMap", settings,
-                        name);
+        volumes_declare(service, target, volume_type_of(files), settings, name);
     }
     put(sources, target, json_string(name));
     MEM_AUTO char *text = json_dumps(sources, JSON_COMPACT | JSON_SORT_KEYS);

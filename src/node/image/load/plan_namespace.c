@@ -11,17 +11,6 @@
 #include "image/namespace.h"
 #include "plan.h"
 
-/* Without this check, an archive could include any stored layer by naming its digest. */
-static int check_layers(const struct plan_image *image, struct error *error)
-{
-    for (size_t i = 0; i < image->layers_count; i++)
-        if (image->layers[i].file == NULL)
-            return error_set(error, ERROR_CORRUPT,
-                             "the archive is truncated or incomplete: layer %s is missing",
-                             image->layers[i].digest);
-    return 0;
-}
-
 /* Parses `file`, or `text` if `file` is NULL. */
 static json_t *read_object(const struct bundle *bundle, const struct bundle_file *file,
                            const char *text, struct error *error)
@@ -117,8 +106,7 @@ int plan_assign_namespace(struct bundle *bundle, struct plan *plan,
 {
     for (size_t i = 0; i < plan->count; i++) {
         struct plan_image *image = &plan->items[i];
-        if ((!options->is_trusted && check_layers(image, error) < 0) ||
-            mark(bundle, image, options->namespace_name, error) < 0)
+        if (mark(bundle, image, options->namespace_name, error) < 0)
             return -1;
         rename_image(image, options->namespace_name, tags);
     }

@@ -1,5 +1,6 @@
 /* Store queries: finding an image, listing all images, and computing their total size. */
 #include <fcntl.h>
+#include <jansson.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #include "files.h"
 #include "format/config.h"
 #include "image/digest.h"
+#include "image/sharing.h"
 #include "store_internal.h"
 #include "string_list.h"
 
@@ -139,6 +141,31 @@ int image_store_find(struct image_store *store, const char *reference, struct im
     int result = create_image(store, &one.items[0], ret_image, error);
     image_index_fini(&one);
     return result;
+}
+
+static uint64_t count_repeated(const struct index_object *objects, size_t count, json_t *seen)
+{
+    uint64_t size_bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        size_bytes += json_object_get(seen, objects[i].digest) != NULL ? objects[i].size_bytes : 0;
+        (void)json_object_set_new(seen, objects[i].digest, json_true());
+    }
+    return size_bytes;
+}
+
+uint64_t image_store_shared_bytes(struct image_store *store, const struct image_strings *digests)
+{
+    json_auto_t *layers = json_object(), *blobs = json_object();
+    uint64_t size_bytes = 0;
+    pthread_mutex_lock(&store->fast);
+    for (size_t i = 0; i < store->index.count; i++) {
+        const struct index_image *image = &store->index.items[i];
+        if (image_strings_contain(digests, image->manifest_digest))
+            size_bytes += count_repeated(image->layers, image->layers_count, layers) +
+                          count_repeated(image->blobs, image->blobs_count, blobs);
+    }
+    pthread_mutex_unlock(&store->fast);
+    return size_bytes;
 }
 
 bool image_store_has(struct image_store *store, const struct image_reference *reference,

@@ -7,32 +7,41 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory_auto.h"
+#include "base/minmax.h"
 #include "os/file.h"
+#include "os/space.h"
 #include "policy/passwd.h"
 #include "runtime/root.h"
 
 #define COPY_INDEX_NAME     "index"
 #define COPY_STAGED_NAME    "staged"
-#define COPY_REPLACED_NAME  "replaced"
-#define COPY_FILE_BYTES_MAX ((size_t)1 << 20) /* The limit of a ConfigMap. */
+#define COPY_SKIPPED_NAME   "skipped"
+#define COPY_CHUNK_BYTES    ((size_t)1 << 20)
+#define COPY_TEXT_BYTES_MAX ((size_t)32 << 20)
 #define COPY_DEPTH_MAX      256
-#define COPY_FILES_MAX      1024 /* Each costs syncs on the thread that all pods share. */
+/* These bound the time on the thread that all pods share. */
+#define COPY_FILES_MAX        100000
+#define COPY_HASHED_BYTES_MAX ((uint64_t)64 << 30)
 
 struct copying {
     const struct file_copy *copy;
     const char *prefix; /* Of the paths in the index: the subPath and "/", or "". */
     json_t *wanted;     /* Maps such paths to hashes. */
     json_t *files;      /* The same for what was copied earlier. */
+    const char *from;   /* The directory with the wanted files. */
+    uint64_t hashed_bytes;
     int volume_fd, state_fd;
     uint32_t uid, gid;
 };
@@ -45,7 +54,7 @@ static bool read_regular(int fd, struct buf *ret_content)
     char path[FD_PATH_BYTES_MAX];
     struct stat status;
     return fstat(fd, &status) == 0 && S_ISREG(status.st_mode) &&
-           file_read(AT_FDCWD, fd_path(fd, path), O_NONBLOCK, COPY_FILE_BYTES_MAX, ret_content,
+           file_read(AT_FDCWD, fd_path(fd, path), O_NONBLOCK, COPY_TEXT_BYTES_MAX, ret_content,
                      &ERROR_INIT) == 0;
 }
 
@@ -54,14 +63,40 @@ static json_t *hash_text(const void *data, size_t size_bytes, uint64_t seed)
     return json_sprintf("%016" PRIx64, hash64(data, size_bytes, seed));
 }
 
-/* Returns a new hash of the contents and the execute bit, or NULL unless it is a small file. */
-static json_t *hash_file(int fd)
+static bool is_copy_canceled(const struct copying *copying)
 {
-    buf_auto_t content = BUF_INIT;
-    struct stat status;
-    if (!read_regular(fd, &content) || fstat(fd, &status) < 0)
+    return atomic_load(copying->copy->seed.is_canceled);
+}
+
+/* Returns a new hash of a link's target, or of a file's contents and execute bit. Returns NULL for
+ * anything else, and for a file that is written meanwhile. */
+static json_t *hash_file(struct copying *copying, int path_fd, mode_t flipped)
+{
+    char path[FD_PATH_BYTES_MAX], target[PATH_MAX];
+    struct stat status, after;
+    ssize_t size = readlinkat(path_fd, "", target, sizeof(target));
+    if (size > 0)
+        return hash_text(target, (size_t)size, S_IFLNK);
+    if (fstat(path_fd, &status) < 0 || !S_ISREG(status.st_mode) ||
+        (uint64_t)status.st_size > COPY_HASHED_BYTES_MAX - copying->hashed_bytes)
         return NULL;
-    return hash_text(buf_text(&content), content.size_bytes, status.st_mode & S_IXUSR);
+    size_t left_bytes = (size_t)status.st_size;
+    copying->hashed_bytes += left_bytes;
+    fd_auto_t fd = open(fd_path(path_fd, path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    MEM_AUTO char *chunk = MEM_NEW_ARRAY(char, min_u64(left_bytes + 1, COPY_CHUNK_BYTES));
+    uint64_t hash = (status.st_mode ^ flipped) & S_IXUSR;
+    do {
+        const size_t chunk_bytes = min_u64(left_bytes, COPY_CHUNK_BYTES);
+        if (fd_read_full(fd, chunk, chunk_bytes) != (ssize_t)chunk_bytes ||
+            is_copy_canceled(copying))
+            return NULL;
+        hash = hash64(chunk, chunk_bytes, hash);
+        left_bytes -= chunk_bytes;
+    } while (left_bytes > 0);
+    return fstat(fd, &after) == 0 && after.st_mtime == status.st_mtime &&
+                   after.st_mtim.tv_nsec == status.st_mtim.tv_nsec
+               ? json_sprintf("%016" PRIx64, hash)
+               : NULL;
 }
 
 static int is_child_entry(const struct dirent *entry)
@@ -70,7 +105,7 @@ static int is_child_entry(const struct dirent *entry)
            strcmp(entry->d_name, FILE_COPY_STATE_NAME) != 0;
 }
 
-static int list_wanted(const char *path, const char *key, size_t depth, json_t *wanted)
+static int list_wanted(struct copying *copying, const char *path, const char *key, size_t depth)
 {
     MEM_AUTO struct dirent **entries = NULL;
     int count = depth < COPY_DEPTH_MAX ? scandir(path, &entries, is_child_entry, alphasort) : -1;
@@ -81,15 +116,28 @@ static int list_wanted(const char *path, const char *key, size_t depth, json_t *
         buf_printf(&child_key, "%s%s", key, entries[i]->d_name);
         free(entries[i]);
         fd_auto_t fd = open(buf_text(&child), O_PATH | O_NOFOLLOW | O_CLOEXEC);
-        json_t *hash = hash_file(fd);
-        if (hash == NULL)
-            buf_append_byte(&child_key, '/');
-        if ((hash != NULL
-                 ? json_object_set_new(wanted, buf_text(&child_key), hash)
-                 : list_wanted(buf_text(&child), buf_text(&child_key), depth + 1, wanted)) < 0)
+        struct stat status;
+        if (result < 0 || fstat(fd, &status) < 0 ||
+            json_object_size(copying->wanted) == COPY_FILES_MAX) {
             result = -1;
+        } else if (S_ISDIR(status.st_mode)) {
+            buf_append_byte(&child_key, '/');
+            result = list_wanted(copying, buf_text(&child), buf_text(&child_key), depth + 1);
+        } else {
+            result = json_object_set_new(copying->wanted, buf_text(&child_key),
+                                         hash_file(copying, fd, 0));
+        }
     }
     return result;
+}
+
+/* A parsed value takes far more memory than its text. */
+static bool has_few_values(const char *text)
+{
+    size_t count = 0;
+    for (; *text != '\0'; text++)
+        count += strchr(",[{", *text) != NULL;
+    return count <= (size_t)2 * COPY_FILES_MAX;
 }
 
 /* Returns a new index, which is empty if the volume has no valid one. */
@@ -97,7 +145,9 @@ static json_t *read_index(int volume_fd)
 {
     buf_auto_t text = BUF_INIT;
     fd_auto_t fd = root_open(volume_fd, FILE_COPY_STATE_NAME "/" COPY_INDEX_NAME, true);
-    json_t *index = read_regular(fd, &text) ? json_loads(buf_text(&text), 0, NULL) : NULL;
+    json_t *index = read_regular(fd, &text) && has_few_values(buf_text(&text))
+                        ? json_loads(buf_text(&text), 0, NULL)
+                        : NULL;
     if (json_is_object(json_object_get(index, "files")) &&
         json_object_size(json_object_get(index, "files")) <= COPY_FILES_MAX &&
         json_is_object(json_object_get(index, "versions")))
@@ -159,32 +209,43 @@ static int open_containing(const struct copying *copying, const char *path, bool
     return parent_fd < 0 ? -1 : open_own_directory(copying, parent_fd, name, 0777);
 }
 
-/* Writes the file COPY_STAGED_NAME, with the owner and mode of `like`. */
-static int stage_file(const struct copying *copying, const void *data, size_t size_bytes,
-                      const struct stat *like)
+static int open_staged(const struct copying *copying)
 {
     (void)unlinkat(copying->state_fd, COPY_STAGED_NAME, 0);
-    fd_auto_t fd =
-        openat(copying->state_fd, COPY_STAGED_NAME, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    return fd < 0 || fd_write_all(fd, data, size_bytes) < 0 ||
-                   fchown(fd, like->st_uid, like->st_gid) < 0 ||
-                   fchmod(fd, like->st_mode & 0777) < 0 || fsync(fd) < 0
-               ? -1
-               : 0;
+    return openat(copying->state_fd, COPY_STAGED_NAME, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                  0600);
 }
 
-/* Moves away an entry that a container has created or modified, because it may be data. An empty
- * file has none, and may be a former mount point. */
-static int rescue(const struct copying *copying, int parent_fd, const char *name, const char *path,
-                  const struct stat *status, const json_t *hash)
+static int finish_staged(int fd, uint32_t uid, uint32_t gid, mode_t mode)
 {
-    char kept[NAME_MAX + 1];
-    if (S_ISDIR(status->st_mode) || status->st_size == 0 ||
-        json_equal(hash, json_object_get(copying->files, path)))
-        return 0;
-    (void)snprintf(kept, sizeof(kept), "%.200s.%ju~", name, (uintmax_t)status->st_ino);
-    fd_auto_t fd = open_own_directory(copying, copying->state_fd, COPY_REPLACED_NAME, 0700);
-    return fd < 0 || renameat2(parent_fd, name, fd, kept, RENAME_NOREPLACE) < 0 ? -1 : fsync(fd);
+    return fchown(fd, uid, gid) < 0 || fchmod(fd, mode & 0777) < 0 ? -1 : fsync(fd);
+}
+
+/* Copies a wanted file or link to COPY_STAGED_NAME. */
+static int stage_copy(const struct copying *copying, const char *path, uint32_t uid, uint32_t gid)
+{
+    char target[PATH_MAX + 1] = "";
+    buf_auto_t from = BUF_INIT;
+    struct stat status;
+    buf_printf(&from, "%s/%s", copying->from, path + strlen(copying->prefix));
+    if (readlink(buf_text(&from), target, PATH_MAX) > 0) {
+        (void)unlinkat(copying->state_fd, COPY_STAGED_NAME, 0);
+        return symlinkat(target, copying->state_fd, COPY_STAGED_NAME);
+    }
+    fd_auto_t from_fd = open(buf_text(&from), O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    fd_auto_t fd = from_fd < 0 || fstat(from_fd, &status) < 0 ? -1 : open_staged(copying);
+    if (fd < 0)
+        return -1;
+    struct space disk;
+    if ((size_t)status.st_size > COPY_CHUNK_BYTES && space_of_fd(fd, &disk) == 0 &&
+        !space_keeps_bytes(&disk, SPACE_PODS, (uint64_t)status.st_size)) {
+        errno = ENOSPC;
+        return -1;
+    }
+    ssize_t size = 1;
+    while (size > 0 && !is_copy_canceled(copying))
+        size = sendfile(fd, from_fd, NULL, COPY_CHUNK_BYTES);
+    return size != 0 ? -1 : finish_staged(fd, uid, gid, status.st_mode);
 }
 
 /* Syncs a directory that may have been opened with O_PATH. */
@@ -194,30 +255,55 @@ static int sync_parent(int fd)
     return directory_sync(fd_path(fd, path));
 }
 
-static int write_copy(const struct copying *copying, const char *path)
+static int place_staged(const struct copying *copying, const char *path, unsigned flags)
 {
-    buf_auto_t from = BUF_INIT, content = BUF_INIT;
-    struct stat like, old;
     const char *name = NULL;
-    buf_printf(&from, "%s/%s", copying->copy->files_dir, path + strlen(copying->prefix));
-    fd_auto_t from_fd = open(buf_text(&from), O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    fd_auto_t parent_fd = open_containing(copying, path, true, &name);
-    if (parent_fd < 0 || !read_regular(from_fd, &content) || fstat(from_fd, &like) < 0)
-        return -1;
-    fd_auto_t old_fd = openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    json_auto_t *hash = hash_file(old_fd);
-    if (json_equal(hash, json_object_get(copying->wanted, path)))
-        return 0;
-    const bool exists = fstat(old_fd, &old) == 0;
-    /* A container may have given the file to another user, who must still be able to write it. */
-    const bool keeps_owner = exists && old.st_uid != 0;
-    like.st_uid = keeps_owner ? old.st_uid : copying->uid;
-    like.st_gid = keeps_owner ? old.st_gid : copying->gid;
-    return stage_file(copying, buf_text(&content), content.size_bytes, &like) < 0 ||
-                   (exists && rescue(copying, parent_fd, name, path, &old, hash) < 0) ||
-                   renameat(copying->state_fd, COPY_STAGED_NAME, parent_fd, name) < 0
+    fd_auto_t fd = open_containing(copying, path, true, &name);
+    return fd < 0 || renameat2(copying->state_fd, COPY_STAGED_NAME, fd, name, flags) < 0
                ? -1
-               : sync_parent(parent_fd);
+               : sync_parent(fd);
+}
+
+static int open_entry(const struct copying *copying, const char *path)
+{
+    const char *name = NULL;
+    fd_auto_t parent_fd = open_containing(copying, path, false, &name);
+    return openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+}
+
+/* Returns true if the entry is a copy, or an unknown empty file, such as a former mount point. */
+static bool is_replaceable(struct copying *copying, const char *path)
+{
+    struct stat old, now;
+    const json_t *copied = json_object_get(copying->files, path);
+    fd_auto_t fd = open_entry(copying, path);
+    json_auto_t *hash = hash_file(copying, fd, 0);
+    /* Many entrypoints run chmod, which writes no data. */
+    json_auto_t *other = json_equal(hash, copied) ? NULL : hash_file(copying, fd, S_IXUSR);
+    fd_auto_t now_fd = open_entry(copying, path);
+    return hash != NULL && fstat(fd, &old) == 0 && fstat(now_fd, &now) == 0 &&
+           old.st_ino == now.st_ino &&
+           (json_equal(hash, copied) || json_equal(other, copied) ||
+            json_equal(hash, json_object_get(copying->wanted, path)) ||
+            (copied == NULL && old.st_size == 0));
+}
+
+static int write_copy(struct copying *copying, const char *path)
+{
+    buf_auto_t skipped = BUF_INIT;
+    struct stat old = {.st_uid = 0};
+    fd_auto_t old_fd = open_entry(copying, path);
+    /* A container may have given the file to another user, who must still be able to write it. */
+    const bool keeps_owner = fstat(old_fd, &old) == 0 && old.st_uid != 0;
+    if (stage_copy(copying, path, keeps_owner ? old.st_uid : copying->uid,
+                   keeps_owner ? old.st_gid : copying->gid) < 0)
+        return -1;
+    if (place_staged(copying, path, is_replaceable(copying, path) ? 0 : RENAME_NOREPLACE) == 0)
+        return 0;
+    if (errno != EEXIST || S_ISDIR(old.st_mode) || is_copy_canceled(copying))
+        return -1;
+    buf_printf(&skipped, FILE_COPY_STATE_NAME "/" COPY_SKIPPED_NAME "/%s", path);
+    return place_staged(copying, buf_text(&skipped), 0);
 }
 
 /* Stops at the directory that the container mounts, and at the first that is not empty. */
@@ -233,17 +319,13 @@ static void remove_empty_parents(const struct copying *copying, const char *path
     }
 }
 
-static int delete_copy(const struct copying *copying, const char *path)
+static int delete_copy(struct copying *copying, const char *path)
 {
-    struct stat old;
     const char *name = NULL;
     fd_auto_t parent_fd = open_containing(copying, path, false, &name);
-    fd_auto_t old_fd = openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    if (fstat(old_fd, &old) < 0 || S_ISDIR(old.st_mode))
-        return 0;
-    json_auto_t *hash = hash_file(old_fd);
-    if (rescue(copying, parent_fd, name, path, &old, hash) < 0 ||
-        (unlinkat(parent_fd, name, 0) < 0 && errno != ENOENT) || sync_parent(parent_fd) < 0)
+    if (!is_replaceable(copying, path))
+        return is_copy_canceled(copying) ? -1 : 0;
+    if ((unlinkat(parent_fd, name, 0) < 0 && errno != ENOENT) || sync_parent(parent_fd) < 0)
         return -1;
     remove_empty_parents(copying, path);
     return 0;
@@ -262,9 +344,8 @@ static void hand_over(const struct copying *copying, const char *path)
 
 static int check_canceled(const struct copying *copying, struct error *error)
 {
-    return atomic_load(copying->copy->seed.is_canceled)
-               ? error_set(error, ERROR_UNAVAILABLE, "the pod was stopped")
-               : 0;
+    return is_copy_canceled(copying) ? error_set(error, ERROR_UNAVAILABLE, "the pod was stopped")
+                                     : 0;
 }
 
 /* Only a forged index has such a path. Removing its parents would take quadratic time. */
@@ -277,7 +358,7 @@ static bool is_too_deep(const char *path)
 }
 
 /* Deletions come first, because a file may take the place of a directory, and vice versa. */
-static int apply_changes(const struct copying *copying, bool is_new_writer, struct error *error)
+static int apply_changes(struct copying *copying, bool is_new_writer, struct error *error)
 {
     json_auto_t *earlier = json_copy(copying->files);
     JSON_OBJECT_FOREACH (path, hash, earlier) {
@@ -304,13 +385,36 @@ static int apply_changes(const struct copying *copying, bool is_new_writer, stru
 
 static int write_index(const struct copying *copying, const json_t *index, struct error *error)
 {
-    const struct stat like = {.st_uid = copying->uid, .st_gid = copying->gid, .st_mode = 0644};
+    fd_auto_t fd = open_staged(copying);
     MEM_AUTO char *text = json_dumps(index, JSON_COMPACT);
-    if (stage_file(copying, text, strlen(text), &like) < 0 ||
+    if (fd < 0 || fd_write_all(fd, text, strlen(text)) < 0 ||
+        finish_staged(fd, copying->uid, copying->gid, 0644) < 0 ||
         renameat(copying->state_fd, COPY_STAGED_NAME, copying->state_fd, COPY_INDEX_NAME) < 0 ||
         fsync(copying->state_fd) < 0)
         return error_set_errno(error, errno, "cannot write " FILE_COPY_STATE_NAME);
     return 0;
+}
+
+static int read_wanted(struct copying *copying, struct error *error)
+{
+    return copying->from[0] == '\0' || list_wanted(copying, copying->from, copying->prefix, 0) == 0
+               ? 0
+               : error_set(error, ERROR_IO,
+                           "cannot read the files in %s, or there are more than %d",
+                           copying->copy->files_dir, COPY_FILES_MAX);
+}
+
+/* An image is known by its layers, ".../DIGEST/fs", so that a restart need not read its files. */
+static json_t *version_of_files(const struct copying *copying)
+{
+    const struct runtime_volume *image = &copying->copy->image;
+    MEM_AUTO char *text = json_dumps(copying->wanted, JSON_SORT_KEYS);
+    uint64_t seed = 0;
+    for (size_t i = 0; i < image->layers_count; i++) {
+        const size_t length = strlen(image->layers[i]), tail = min_u64(length, 64);
+        seed = hash64(image->layers[i] + length - tail, tail, seed);
+    }
+    return hash_text(text, strlen(text), seed);
 }
 
 /* The version keeps a pod of an older revision from undoing what another service has copied. */
@@ -319,11 +423,15 @@ static int update_directory(struct copying *copying, json_t *index, struct error
     const struct file_copy *copy = copying->copy;
     json_t *versions = json_object_get(index, "versions");
     buf_auto_t key = BUF_INIT;
-    MEM_AUTO char *text = json_dumps(copying->wanted, JSON_SORT_KEYS);
-    json_auto_t *version = hash_text(text, strlen(text), 0);
+    if (copy->image.layers_count == 0 && read_wanted(copying, error) < 0)
+        return -1;
+    json_auto_t *version = version_of_files(copying);
     buf_printf(&key, "%s:%s", copy->container.name, copy->sub_path);
     const json_t *last = json_object_get(versions, buf_text(&key));
     copying->files = json_object_get(index, "files");
+    if (copy->image.layers_count > 0 && !json_equal(version, last) &&
+        read_wanted(copying, error) < 0)
+        return -1;
     /* A directory that has never had files stays empty, as a new database requires. */
     if (json_equal(version, last) ||
         json_object_size(copying->wanted) + json_object_size(copying->files) == 0)
@@ -351,18 +459,23 @@ int file_copy_run(const struct file_copy *copy, struct error *error)
     buf_auto_t prefix = BUF_INIT;
     buf_printf(&prefix, "%s%s", copy->sub_path, copy->sub_path[0] != '\0' ? "/" : "");
     json_auto_t *wanted = json_object();
-    if (copy->files_dir[0] != '\0' &&
-        list_wanted(copy->files_dir, buf_text(&prefix), 0, wanted) < 0)
-        return error_set(error, ERROR_IO, "cannot read the files in %s", copy->files_dir);
-    if (json_object_size(wanted) > COPY_FILES_MAX)
-        return error_set(error, ERROR_LIMIT, "cannot copy more than %d files into a volume",
-                         COPY_FILES_MAX);
+    char image_path[FD_PATH_BYTES_MAX];
+    struct seed source = copy->seed;
+    source.image = copy->image;
+    source.image_path = "/";
+    fd_auto_t image_fd = -1;
+    if (copy->image.layers_count > 0 && seed_open_in_image(&source, &image_fd, error) < 0)
+        return -1;
     fd_auto_t volume_fd = open(copy->seed.volume_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (volume_fd < 0)
         return error_set_errno(error, errno, "%s", copy->seed.volume_dir);
     json_auto_t *index = read_index(volume_fd);
-    struct copying copying = {
-        .copy = copy, .prefix = buf_text(&prefix), .wanted = wanted, .volume_fd = volume_fd};
+    struct copying copying = {.copy = copy,
+                              .prefix = buf_text(&prefix),
+                              .wanted = wanted,
+                              .from = copy->image.layers_count > 0 ? fd_path(image_fd, image_path)
+                                                                   : copy->files_dir,
+                              .volume_fd = volume_fd};
     return update_directory(&copying, index, error) < 0
                ? error_prefix(error, "cannot copy files into the volume")
                : 0;

@@ -1,18 +1,20 @@
 /* Keeps a directory of a volume up to date with a set of files, as though a user edited them in
- * place (docs/adr/0224). Only what has changed in the set is written or deleted. */
+ * place (docs/adr/0224). Only what has changed in the set is written or deleted, and
+ * never what a container has written (docs/adr/0280). */
 #ifndef SHOAL_RUNTIME_STORAGE_FILE_COPY_H
 #define SHOAL_RUNTIME_STORAGE_FILE_COPY_H
 
 #include "seed.h"
 
-/* A directory in the volume's root. It has the index of the copied files, and the earlier contents
- * of those that were modified in the volume and then replaced or deleted. */
+/* A directory in the volume's root. It has the index of the copied files, and the new versions
+ * of those that were skipped because a container has written them. */
 #define FILE_COPY_STATE_NAME ".shoal-files"
 
 struct file_copy {
-    const char *files_dir; /* Has only directories and regular files. "" if there are none. */
-    const char *sub_path;  /* Where they belong in the volume; "" for its root. */
-    struct seed seed;      /* The volume, and the /etc of the image. */
+    const char *files_dir;       /* "" if there are no files. */
+    struct runtime_volume image; /* If it has layers, they replace `files_dir`. */
+    const char *sub_path;        /* Where they belong in the volume; "" for its root. */
+    struct seed seed;            /* The volume, and the /etc of the image. */
     /* Only the name and the user are set. That user owns the new files. */
     struct runtime_container container;
     bool is_writer; /* The container's mount is writable. */

@@ -44,15 +44,31 @@ static const char *copy_volume_path(struct volume_job *job, const struct runtime
                               : copy_pod_path(job, rest);
 }
 
+static struct runtime_volume copy_layers(struct volume_job *job, const char *const *from,
+                                         size_t count)
+{
+    const char **layers = ARENA_NEW_ARRAY(&job->arena, const char *, count);
+    for (size_t i = 0; i < count; i++)
+        layers[i] = arena_text(&job->arena, from[i]);
+    return (struct runtime_volume){.layers = layers, .layers_count = count};
+}
+
+static struct runtime_volume copy_image_volume(struct volume_job *job, const char *name)
+{
+    for (size_t i = 0; name != NULL && i < job->pod->spec.volumes_count; i++) {
+        const struct runtime_volume *volume = &job->pod->spec.volumes[i];
+        if (volume->kind == RUNTIME_VOLUME_IMAGE && strcmp(volume->name, name) == 0)
+            return copy_layers(job, volume->layers, volume->layers_count);
+    }
+    return (struct runtime_volume){.layers_count = 0};
+}
+
 static struct seed describe_seed(struct volume_job *job, const struct runtime_container *container,
                                  const char *volume_dir, const char *image_path)
 {
-    const char **layers = ARENA_NEW_ARRAY(&job->arena, const char *, container->layers_count);
-    for (size_t i = 0; i < container->layers_count; i++)
-        layers[i] = arena_text(&job->arena, container->layers[i]);
     return (struct seed){.volume_dir = volume_dir,
                          .image_path = arena_text(&job->arena, image_path),
-                         .image = {.layers = layers, .layers_count = container->layers_count},
+                         .image = copy_layers(job, container->layers, container->layers_count),
                          .empty_dir = copy_pod_path(job, "empty"),
                          .is_canceled = &job->is_canceled};
 }
@@ -85,6 +101,7 @@ static void add_copies(struct volume_job *job, const struct runtime_container *c
         MEM_GROW(job->copies, job->copies_count, job->copies_capacity);
         job->copies[job->copies_count++] =
             (struct file_copy){.files_dir = copy_optional(job, mount->files_dir),
+                               .image = copy_image_volume(job, mount->files_dir),
                                .sub_path = copy_optional(job, mount->sub_path),
                                .seed = describe_seed(job, container, path, "/etc"),
                                .container = {.name = copy_optional(job, container->name),

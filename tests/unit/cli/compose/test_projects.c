@@ -346,7 +346,7 @@ START_TEST(a_link_does_not_copy_other_files)
     write_file("compose.yaml", "services: {web: {image: i, volumes: ['./conf:/conf:ro']}}\n");
     ck_assert_int_eq(symlink("../../notes", "conf/b"), 0);
     compose_project_free(run(true, &output));
-    ck_assert_msg(strstr(output, "conf/b is a link that leaves") != NULL &&
+    ck_assert_msg(strstr(output, "/conf as the image localhost/files/") != NULL &&
                       strstr(output, "hunter2") == NULL,
                   "%s", output);
     free(output);

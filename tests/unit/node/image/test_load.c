@@ -4,6 +4,7 @@
 
 #include "base/architecture.h"
 #include "image/namespace.h"
+#include "image/sharing.h"
 #include "image_fixture.h"
 #include "os/file.h"
 
@@ -270,6 +271,13 @@ START_TEST(a_namespace_gets_an_image_of_its_own)
     struct buf partial = parcel_tar(&parcel);
     const struct image_load_options options = {.namespace_name = "thief"};
     expect_error(load_bytes(store, &partial, &options, &result), ERROR_CORRUPT, "is missing");
+    image_free(load_into(store, &partial, "shop"));
+    struct image_strings digests = {.items = NULL};
+    image_strings_add(&digests, shop->manifest_digest);
+    ck_assert_uint_eq(image_store_shared_bytes(store, &digests), 0);
+    image_strings_add(&digests, lab->manifest_digest);
+    ck_assert_uint_gt(image_store_shared_bytes(store, &digests), 0);
+    image_strings_fini(&digests);
     image_free(shop);
     image_free(lab);
     image_free(again);

@@ -569,9 +569,9 @@ struct copy_step {
     const char *script; /* Runs in the mounted directory, and must succeed. NULL: the copy fails. */
 };
 
-#define IS(path, text) "test \"$(cat " path ")\" = " text " && "
-#define RESCUED(text)  "grep -qx " text " .shoal-files/replaced/* && "
-#define DEEP           "d=d; while test ${#d} -lt 511; do d=$d/d; done; "
+#define IS(path, text)      "test \"$(cat " path ")\" = " text " && "
+#define SKIPPED(path, text) IS(".shoal-files/skipped/" path, text)
+#define DEEP                "d=d; while test ${#d} -lt 511; do d=$d/d; done; "
 
 static const struct copy_step copy_histories[][4] = {
     /* Only changes of the files arrive. */
@@ -579,12 +579,15 @@ static const struct copy_step copy_histories[][4] = {
       "sed -i s/1/mine/ kept && rm eaten && echo data >own && "},
      {"a", "", NULL, "kept=1 edited=2 eaten=1 d=2 new/x=2",
       IS("kept", "mine") IS("edited", "2") IS("own", "data") IS("d", "2")
-          IS("new/x", "2") "test ! -e eaten -a ! -e .shoal-files/replaced && "},
-     {"a", "", NULL, "", RESCUED("mine") IS("own", "data") "test $(ls) = own && "}},
-    /* What a container has written is never destroyed. */
+          IS("new/x", "2") "test ! -e eaten -a ! -e .shoal-files/skipped && "},
+     {"a", "", NULL, "", IS("kept", "mine") IS("own", "data") "rm kept && test $(ls) = own && "}},
+    /* What a container has written is never replaced. */
     {{"a", "", NULL, "f=1", "echo mine >f && echo also >g && : >empty && "},
      {"a", "", NULL, "f=2 g=2 empty=2",
-      IS("f", "2") IS("g", "2") IS("empty", "2") RESCUED("mine") RESCUED("also")}},
+      IS("f", "mine") IS("g", "also") IS("empty", "2") SKIPPED("f", "2")
+          SKIPPED("g", "2") "mv .shoal-files/skipped/g g && : >empty && "},
+     {"a", "", NULL, "f=1 g=3 empty=3", IS("f", "mine") IS("g", "3") "test ! -s empty && "}},
+    {{"a", "", NULL, "f=1", "chmod 777 f && "}, {"a", "", NULL, "f=2", IS("f", "2")}},
     /* Neither an old pod nor a new service undoes anything, but a rollback does. */
     {{"a", "", NULL, "f=1", ""},
      {"b", "", NULL, "f=2", IS("f", "2")},
@@ -606,20 +609,21 @@ static const struct copy_step copy_histories[][4] = {
     {{"a", "", NULL, "d/f=1", ""}, {"b", "worker", NULL, "d/f=1", "echo 2 >>d/f && rm d/f && "}},
     /* An index with too many files is ignored. */
     {{"a", "", NULL, "f=1",
-      ": >1 && { echo '{\"versions\":{},\"files\":{'; i=0; while test $i -lt 1024; do i=$((i+1)); "
+      ": >1 && { echo '{\"versions\":{},\"files\":{'; i=0; while test $i -lt 100000; do "
+      "i=$((i+1)); "
       "echo \"\\\"$i\\\":1,\"; done; echo '\"f\":1}}'; } >.shoal-files/index && "},
-     {"a", "", NULL, "f=2", IS("f", "2") "test -e 1 && "}},
+     {"a", "", NULL, "f=2", SKIPPED("f", "2") "test -e 1 && "}},
     /* So is a path that is deeper than any copy. */
     {{"a", "", NULL, "f=1",
       DEEP "mkdir -p $d && : >$d/g && echo '{\"versions\":{},\"files\":{\"'$d'/g\":1}}' "
            ">.shoal-files/index && "},
-     {"a", "", NULL, "f=2", DEEP IS("f", "2") "test -e $d/g && "}},
+     {"a", "", NULL, "f=2", DEEP SKIPPED("f", "2") "test -e $d/g && "}},
     /* Links and a forged index lead nowhere outside the volume. */
     {{"a", "", NULL, "d/f=1 g=1",
       "rm -r d g && mkdir outside && ln -s ../outside d && ln -s ../outside/victim g && echo "
       "'{\"versions\":{},\"files\":{\"../../outside/victim\":1,\"..\":1,\"\":1}}' "
       ">.shoal-files/index && "},
-     {"a", "", NULL, "d/victim=2 g=2", IS("outside/victim", "2") IS("g", "2")}},
+     {"a", "", NULL, "d/victim=2 g=2", IS("outside/victim", "2") SKIPPED("g", "2")}},
 };
 
 static bool has_failed_copy(struct rig *the_rig, void *number)

@@ -24,7 +24,8 @@
 /* On an Ingress, the name of the Secret with its token. */
 #define COMPOSE_ANNOTATION_AUTH_SECRET "nginx.ingress.kubernetes.io/auth-secret"
 /* How long a new container must run before it counts as started successfully. */
-#define COMPOSE_SETTLE_S 2
+#define COMPOSE_SETTLE_S         2
+#define COMPOSE_UPLOAD_FILES_MAX 100000
 
 struct compose_strings {
     const char *const *items;
@@ -106,6 +107,7 @@ struct compose_project {
     json_t *objects; /* All manifests, without a namespace. Workloads follow what they use. */
     struct compose_service *services; /* Each service follows its dependencies. */
     size_t services_count;
+    json_t *uploads; /* Maps the references of image volumes to the local paths that they need. */
 
     struct compose_source *source; /* Private. */
 };
@@ -137,7 +139,8 @@ int compose_project_add_image_volumes(struct compose_project *project, const jso
 /* Returns true if a PVC replaces one of the project's directories. */
 bool compose_project_has_bind_claims(const struct compose_project *project);
 /* Converts the project again, so that each of its directories stays in the PVC that it has.
- * `names` has the existing PVCs as keys. Otherwise like compose_project_add_image_volumes(). */
+ * `names` has the existing PVCs, and the hostPaths in use, as keys. Otherwise like
+ * compose_project_add_image_volumes(). */
 int compose_project_keep_claims(struct compose_project *project, json_t *names);
 /* Returns true if a workload has no storage at the absolute `path`, and needs some if that is a
  * VOLUME of its image. */

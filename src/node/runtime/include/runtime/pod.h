@@ -210,7 +210,7 @@ struct runtime_mount {
     /* For a persistent volume: before the pod starts, apply the changes that the files in the host
      * directory `files_dir` have had since the last copy. NULL stands for no files. */
     bool gets_files;
-    const char *files_dir;
+    const char *files_dir; /* Or the name of an IMAGE volume. */
 };
 
 /* A device file to add to the default ones in a container's /dev. */

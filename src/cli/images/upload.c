@@ -1,0 +1,298 @@
+#include "upload.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <sodium.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/memory_auto.h"
+#include "base/minmax.h"
+#include "model/encoding/json_field.h"
+#include "model/object/upload_part.h"
+#include "model/units/display.h"
+#include "os/platform.h"
+#include "os/thread.h"
+#include "output/output.h"
+#include "upload_layers.h"
+
+#define UPLOAD_TYPE "application/vnd.oci.image."
+/* These limits keep the parts within the node's build cache. */
+#define PART_BYTES_MIN  ((uint64_t)16 << 20)
+#define PARTS_MAX       16
+#define PARTS_BYTES_MAX ((uint64_t)8 << 30)
+
+/* One OCI archive. */
+struct shipment {
+    const struct images_scope *scope;
+    const struct upload_files *files;
+    const json_t *indexes; /* Maps the digests of layers to their numbers in `files`. */
+    const char *name;
+    const json_t *layers;   /* The descriptors of the image's layers. */
+    const json_t *included; /* Those that the archive contains. May be NULL. */
+    int fd;
+    struct error error;
+};
+
+/* ---- Digests */
+
+struct measure {
+    crypto_hash_sha256_state state;
+    uint64_t size_bytes;
+};
+
+static int measure_add(void *user, const void *data, size_t size_bytes)
+{
+    struct measure *measure = user;
+    measure->size_bytes += size_bytes;
+    return crypto_hash_sha256_update(&measure->state, data, size_bytes);
+}
+
+static json_t *measure_describe(struct measure *measure, const char *type)
+{
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    char hex[2 * sizeof(hash) + 1];
+    (void)crypto_hash_sha256_final(&measure->state, hash);
+    return json_pack("{s:s, s:s+, s:I}", "mediaType", type, "digest",
+                     "sha256:", sodium_bin2hex(hex, sizeof(hex), hash, sizeof(hash)), "size",
+                     (json_int_t)measure->size_bytes);
+}
+
+static int describe_layers(const struct upload_files *files, json_t *layers, json_t *indexes,
+                           struct error *error)
+{
+    for (size_t i = 0; i < UPLOAD_LAYERS_MAX; i++) {
+        struct measure measure = {.size_bytes = 0};
+        if (!files->has_layer[i])
+            continue;
+        (void)crypto_hash_sha256_init(&measure.state);
+        if (upload_files_pack(files, i, measure_add, &measure, error) < 0)
+            return -1;
+        json_t *layer = measure_describe(&measure, UPLOAD_TYPE "layer.v1.tar");
+        (void)json_object_set_new(indexes, field_text(layer, "digest"),
+                                  json_integer((json_int_t)i));
+        (void)json_array_append_new(layers, layer);
+    }
+    return 0;
+}
+
+static json_t *blob_path_of(const json_t *descriptor)
+{
+    return json_sprintf("blobs/sha256/%s", field_text(descriptor, "digest") + strlen("sha256:"));
+}
+
+/* Takes ownership of `document`, adds it to `texts` by its path, and returns a new descriptor. */
+static json_t *describe_document(json_t *document, const char *type, json_t *texts)
+{
+    struct measure measure = {.size_bytes = 0};
+    MEM_AUTO char *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
+    json_decref(document);
+    (void)crypto_hash_sha256_init(&measure.state);
+    (void)measure_add(&measure, text, strlen(text));
+    json_t *descriptor = measure_describe(&measure, type);
+    json_auto_t *path = blob_path_of(descriptor);
+    (void)json_object_set_new(texts, json_text(path), json_string(text));
+    return descriptor;
+}
+
+/* The image has no architecture. It names its namespace, so that the node keeps its digest. */
+static json_t *describe_shipment(const struct shipment *shipment, json_t *texts)
+{
+    json_t *ids = json_array();
+    JSON_ARRAY_FOREACH (layer, shipment->layers)
+        (void)json_array_append(ids, json_object_get(layer, "digest"));
+    json_t *config = describe_document(
+        json_pack("{s:s, s:s, s:{s:s, s:o}}", "os", "linux", "dev.shoal.namespace",
+                  shipment->scope->namespace_name, "rootfs", "type", "layers", "diff_ids", ids),
+        UPLOAD_TYPE "config.v1+json", texts);
+    return describe_document(json_pack("{s:i, s:s, s:o, s:O}", "schemaVersion", 2, "mediaType",
+                                       UPLOAD_TYPE "manifest.v1+json", "config", config, "layers",
+                                       shipment->layers),
+                             UPLOAD_TYPE "manifest.v1+json", texts);
+}
+
+/* ---- One archive. A thread writes it, because the client pulls the body of a request. */
+
+struct nested {
+    struct tar_writer *writer;
+    uint64_t left_bytes;
+};
+
+static int write_nested(void *user, const void *data, size_t size_bytes)
+{
+    struct nested *nested = user;
+    if (size_bytes > nested->left_bytes ||
+        tar_writer_write(nested->writer, data, size_bytes, &ERROR_INIT) < 0) {
+        errno = EIO;
+        return -1;
+    }
+    nested->left_bytes -= size_bytes;
+    return 0;
+}
+
+static int ship_layer(const struct shipment *shipment, const json_t *layer,
+                      struct tar_writer *writer, struct error *error)
+{
+    json_auto_t *path = blob_path_of(layer);
+    struct nested nested = {writer, (uint64_t)field_number(layer, "size", 0)};
+    const struct tar_member member = {
+        .type = TAR_FILE, .path = json_text(path), .size_bytes = nested.left_bytes};
+    const json_t *index = json_object_get(shipment->indexes, field_text(layer, "digest"));
+    if (tar_writer_begin(writer, &member, error) < 0 ||
+        upload_files_pack(shipment->files, (size_t)json_integer_value(index), write_nested, &nested,
+                          error) < 0)
+        return -1;
+    return nested.left_bytes == 0 ? 0 : error_set(error, ERROR_CONFLICT, "it changed meanwhile");
+}
+
+static int write_shipment(const struct shipment *shipment, struct tar_writer *writer,
+                          struct error *error)
+{
+    json_auto_t *texts = json_object(), *image = describe_shipment(shipment, texts);
+    (void)json_object_set_new(image, "annotations",
+                              json_pack("{s:s}", "io.containerd.image.name", shipment->name));
+    JSON_ARRAY_FOREACH (layer, shipment->included)
+        if (ship_layer(shipment, layer, writer, error) < 0)
+            return -1;
+    JSON_OBJECT_FOREACH (path, text, texts)
+        if (tar_writer_add_text(writer, path, json_text(text), error) < 0)
+            return -1;
+    json_auto_t *index = json_pack("{s:i, s:[O]}", "schemaVersion", 2, "manifests", image);
+    MEM_AUTO char *text = json_dumps(index, JSON_COMPACT);
+    return tar_writer_add_text(writer, "index.json", text, error) < 0
+               ? -1
+               : tar_writer_finish(writer, error);
+}
+
+static void *run_shipment(void *user)
+{
+    struct shipment *shipment = user;
+    struct tar_writer *writer = tar_writer_new(tar_sink_fd, &shipment->fd);
+    (void)write_shipment(shipment, writer, &shipment->error);
+    tar_writer_free(writer);
+    (void)close(shipment->fd);
+    return NULL;
+}
+
+static int ship(struct shipment shipment, const json_t *included, struct error *error)
+{
+    int fds[2];
+    pthread_t thread;
+    if (pipe_open(fds) < 0)
+        return error_set_errno(error, errno, "cannot create a pipe");
+    (void)signal(SIGPIPE, SIG_IGN); /* The request may fail before it has read everything. */
+    shipment.fd = fds[1];
+    shipment.included = included;
+    FILE *in = fdopen(fds[0], "r");
+    ASSERT(in != NULL && thread_start(&thread, 0, run_shipment, &shipment, &ERROR_INIT) == 0);
+    const int result = images_load_stream(shipment.scope, shipment.files->request->path, in, error);
+    const bool was_read = feof(in) != 0;
+    (void)fclose(in);
+    (void)pthread_join(thread, NULL);
+    if (result < 0 && was_read && shipment.error.code != ERROR_NONE)
+        *error = shipment.error;
+    return result;
+}
+
+/* ---- The whole */
+
+static uint64_t layers_bytes(const json_t *layers)
+{
+    uint64_t size_bytes = 0;
+    JSON_ARRAY_FOREACH (layer, layers)
+        size_bytes += (uint64_t)field_number(layer, "size", 0);
+    return size_bytes;
+}
+
+/* Sends the layers only if the node rejects the image without them. */
+static int ship_if_missing(struct shipment shipment, const json_t *layers, uint64_t *sent_bytes,
+                           struct error *error)
+{
+    if (ship(shipment, NULL, &ERROR_INIT) == 0)
+        return 0;
+    *sent_bytes += layers_bytes(layers);
+    return ship(shipment, layers, error);
+}
+
+/* The node keeps each complete part, so the next attempt resumes after it. */
+static int ship_in_parts(struct shipment whole, const json_t *missing, uint64_t *sent_bytes,
+                         struct error *error)
+{
+    const uint64_t part_bytes = max_u64(PART_BYTES_MIN, layers_bytes(missing) / PARTS_MAX);
+    json_auto_t *rest = json_array();
+    struct shipment part = whole;
+    uint64_t total_bytes = 0;
+    part.name = MODEL_UPLOAD_PART_IMAGE;
+    part.layers = rest;
+    JSON_ARRAY_FOREACH (layer, missing) {
+        (void)json_array_append(rest, layer);
+        total_bytes += (uint64_t)field_number(layer, "size", 0);
+        if (layers_bytes(rest) < part_bytes || total_bytes > PARTS_BYTES_MAX)
+            continue;
+        if (ship_if_missing(part, rest, sent_bytes, error) < 0)
+            return -1;
+        (void)json_array_clear(rest);
+    }
+    return ship_if_missing(whole, rest, sent_bytes, error);
+}
+
+/* Returns a new array of the layers that the last upload lacks. Reading its manifest brings it to
+ * the node that responds. If it is lost, everything is missing. */
+static json_t *find_missing_layers(const struct shipment *shipment)
+{
+    buf_auto_t text = BUF_INIT, path = BUF_INIT, tag = BUF_INIT;
+    json_auto_t *list = NULL;
+    json_t *missing = json_array();
+    images_path(shipment->scope, &path);
+    buf_printf(&tag, "%s:latest", shipment->name);
+    (void)client_get(shipment->scope->client, buf_text(&path), &list, &ERROR_INIT);
+    JSON_ARRAY_FOREACH (image, field_at(list, "items"))
+        if (strstr(field_text(image, "references"), buf_text(&tag)) != NULL)
+            (void)images_get_manifest(shipment->scope, buf_text(&tag), &text, &ERROR_INIT);
+    json_auto_t *last = json_loads(buf_text(&text), 0, NULL);
+    JSON_ARRAY_FOREACH (layer, shipment->layers)
+        if (field_find(field_at(last, "layers"), "digest", field_text(layer, "digest")) == NULL)
+            (void)json_array_append(missing, layer);
+    return missing;
+}
+
+static int ship_changes(const struct shipment *shipment, struct error *error)
+{
+    char sent[MODEL_AMOUNT_TEXT_BYTES_MAX], size[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    json_auto_t *missing = find_missing_layers(shipment);
+    uint64_t sent_bytes = 0;
+    if (ship_in_parts(*shipment, missing, &sent_bytes, error) < 0)
+        return -1;
+    if (sent_bytes > 0)
+        (void)fprintf(shipment->scope->cli->io.err, "Uploaded %s: sent %s of %s\n",
+                      shipment->files->request->path, model_amount_bytes(sent_bytes, sent),
+                      model_amount_bytes(layers_bytes(shipment->layers), size));
+    return 0;
+}
+
+int images_upload(const struct images_scope *scope, const struct upload_request *request,
+                  struct buf *reference, struct error *error)
+{
+    struct upload_files files = {.request = request};
+    json_auto_t *layers = json_array(), *indexes = json_object(), *texts = json_object();
+    const struct shipment shipment = {.scope = scope,
+                                      .files = &files,
+                                      .indexes = indexes,
+                                      .name = request->name,
+                                      .layers = layers};
+    output_progress(scope->cli, "%s: looking for changes", request->path);
+    int result =
+        upload_files_list(&files, error) < 0 ? -1 : describe_layers(&files, layers, indexes, error);
+    output_progress_end(scope->cli);
+    if (result == 0 && !request->is_dry_run)
+        result = ship_changes(&shipment, error);
+    upload_files_fini(&files);
+    if (result < 0)
+        return error_prefix(error, "cannot upload %s", request->path);
+    json_auto_t *image = describe_shipment(&shipment, texts);
+    buf_printf(reference, "%s@%s", request->name, field_text(image, "digest"));
+    return 0;
+}
