@@ -69,7 +69,8 @@ case_one_command_trains_on_two_nodes() {
     local context client status=0 log=$MACHINES_DIR/shared/train.log image=shoal.example/busybox:1
     _short_given_gpus m2 m3
     head -c 2000000 /dev/urandom >"$context/data"
-    echo 'touch new && echo "rank $PET_NODE_RANK/$PET_NNODES*$PET_NPROC_PER_NODE $(wc -c <data)" | tee /results/out' >"$context/train"
+    echo .env | tee "$context/.env" >"$context/.dockerignore"
+    echo 'test ! -e .env && touch new && echo "rank $PET_NODE_RANK/$PET_NNODES*$PET_NPROC_PER_NODE $(wc -c <data)" | tee /results/out' >"$context/train"
     _short run -d --name first --gpus 1 "$image" sh -c 'trap exit TERM; sleep 999 & wait'
     _short run --name train --gpus 2 --nodes 2 --image "$image" -- sh train >"$log" 2>&1 &
     client=$!

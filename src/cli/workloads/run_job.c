@@ -11,12 +11,11 @@
 #include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "client/resource.h"
-#include "images/images_build.h"
+#include "images/upload.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "os/file.h"
-#include "os/platform.h"
 #include "output/output.h"
 #include "pods/log_merge.h"
 #include "pods/own_pod.h"
@@ -27,7 +26,8 @@
 #define WORKSPACE     "/workspace"
 #define RESULTS       "/results"
 /* A Job names the digest. The image is collected when neither the tag nor a Job refers to it. */
-#define FILES_IMAGE "run.shoal.dev/files:latest"
+#define FILES_IMAGE           "localhost/files/run"
+#define IGNORE_FILE_BYTES_MAX ((size_t)1 << 20)
 
 struct job_run {
     struct cli *cli;
@@ -86,9 +86,9 @@ static void add_workspace(struct job_run *job, json_t *pod)
     append_to(spec, "initContainers",
               json_pack("{s:s, s:s, s:[s, s, s, s], s:o*, s:[{s:s, s:s}, {s:s, s:s}]}", "name",
                         "copy-files", "image", field_text(container, "image"), "command", "cp",
-                        "-RP", "/.upload/files/.", WORKSPACE, "resources", resources,
-                        "volumeMounts", "name", "files", "mountPath", "/.upload", "name",
-                        "workspace", "mountPath", WORKSPACE));
+                        "-RP", "/.upload/.", WORKSPACE, "resources", resources, "volumeMounts",
+                        "name", "files", "mountPath", "/.upload", "name", "workspace", "mountPath",
+                        WORKSPACE));
 }
 
 /* A local volume is on one node, so each rank needs its own. */
@@ -156,32 +156,22 @@ static int check_upload_directory(const struct cli *cli, struct error *error)
     return 0;
 }
 
-/* The mode lets any user of the Job's image read the files. */
 static int upload_directory(struct job_run *job, struct error *error)
 {
-    static const char steps[] = "FROM scratch\nCOPY --chmod=755 . /files/\n";
-    buf_auto_t path = BUF_INIT, reference = BUF_INIT;
-    FILE *out = job->cli->io.out;
-    const int fd = file_open_anonymous();
-    buf_printf(&path, "/dev/fd/%d", fd);
-    const struct build_request request = {.namespace_name = job->namespace_name,
-                                          .directory = ".",
-                                          .file = buf_text(&path),
-                                          .tags = (const char *const[]){FILES_IMAGE},
-                                          .tags_count = 1,
-                                          .quiet = true};
+    buf_auto_t text = BUF_INIT, reference = BUF_INIT;
+    struct dockerfile_ignore ignore = {.count = 0};
+    struct arena arena;
+    const struct images_scope scope = {job->cli, job->client, job->namespace_name};
+    const struct upload_request request = {.path = ".", .name = FILES_IMAGE, .ignore = &ignore};
     (void)fprintf(job->cli->io.err, "Sending the current directory to " WORKSPACE "\n");
-    job->cli->io.out = job->cli->io.err;
-    const int result =
-        fd >= 0 && fd_write_all(fd, steps, strlen(steps)) == 0 && lseek(fd, 0, SEEK_SET) == 0
-            ? cli_build_image(job->cli, job->arguments, &request, &reference, error)
-            : error_set_errno(error, errno, "cannot create a temporary file");
-    job->cli->io.out = out;
-    fd_close(fd);
-    if (result < 0)
-        return error_prefix(error, "cannot send the current directory");
-    (void)json_object_set_new(job->files, "reference", json_string(buf_text(&reference)));
-    return cli_connect(job->cli, job->arguments, &job->client, error);
+    arena_init(&arena, 0);
+    const bool is_sent =
+        file_read_optional(".dockerignore", IGNORE_FILE_BYTES_MAX, &text, error) == 0 &&
+        dockerfile_ignore_parse(buf_text(&text), text.size_bytes, &arena, &ignore, error) == 0 &&
+        images_upload(&scope, &request, &reference, error) == 0;
+    arena_fini(&arena);
+    return is_sent ? json_object_set_new(job->files, "reference", json_string(buf_text(&reference)))
+                   : -1;
 }
 
 static int post_manifest(const struct job_run *job, json_t *manifest, const char *query,
