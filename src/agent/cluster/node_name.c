@@ -49,7 +49,7 @@ struct stored_names {
     char last[WIRE_MEMBER_NAME_BYTES_MAX + 1], first[WIRE_MEMBER_NAME_BYTES_MAX + 1];
     struct wire_address address;
     bool has_records;
-    bool is_shared; /* Another machine has the same first name. This takes a second pass. */
+    bool is_shared; /* Another host has the same first name. This takes a second pass. */
 };
 
 static bool note_names(void *context, struct bytes key, struct bytes value)
@@ -69,7 +69,7 @@ static bool note_names(void *context, struct bytes key, struct bytes value)
                        (const char *)first.data);
         names->address = record.address;
     } else if (first.size_bytes > 0 && bytes_equal_string(first, names->first)) {
-        /* A record with the same address is an earlier identity of this machine. */
+        /* A record with the same address is an earlier identity of this host. */
         names->is_shared |=
             record.status != WIRE_MEMBER_STATUS_LEFT &&
             (record.address.port != names->address.port ||
