@@ -79,7 +79,9 @@ void model_claim_templates_complete(const json_t *templates, json_t *pod_spec)
     JSON_ARRAY_FOREACH (template, templates) {
         const char *name = name_of(template);
         json_t *volumes = model_json_ensure(pod_spec, "volumes", json_array);
+        char claim[MODEL_NAME_CHARS_MAX + 1];
+        (void)snprintf(claim, sizeof(claim), "%s-*", name); /* No PVC can have this name. */
         if (find(volumes, name) == json_array_size(volumes))
-            add(volumes, name, name);
+            add(volumes, name, claim);
     }
 }

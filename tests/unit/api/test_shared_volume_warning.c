@@ -108,6 +108,18 @@ static const struct {
     {NULL, "POST", DEPLOYMENTS, DB("\"replicas\":2,", ONCE), true},
     {NULL, "POST", "/apis/apps/v1/namespaces/default/statefulsets", DB("\"replicas\":2,", ONCE),
      true},
+    /* A template has nothing to do with the PVC of the same name. */
+    {NULL, "POST", "/apis/apps/v1/namespaces/default/statefulsets",
+     "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"replicas\":2,\"selector\":{\"matchLabels\":{"
+     "\"a\":\"b\"}},"
+     "\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"once\"},\"spec\":{\"accessModes\":["
+     "\"ReadWriteOnce\"],"
+     "\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}],"
+     "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{\"volumes\":[{\"name\":"
+     "\"v\"," CLAIM("many") "}],"
+                            "\"containers\":[{\"name\":\"c\",\"image\":\"db:1\",\"volumeMounts\":[{"
+                            "\"name\":\"once\",\"mountPath\":\"/v\"}]}]}}}}",
+     false},
     {NULL, "POST", DEPLOYMENTS, DB("", ONCE), false},
     {DB("\"replicas\":2,", ONCE), "PUT", DEPLOYMENTS "/db/scale", SCALE(3), false},
     {DB("", CLAIM("many")), "PUT", DEPLOYMENTS "/db/scale", SCALE(2), false},
