@@ -16,6 +16,8 @@
 
 /* The interval while no pod is watched. */
 #define UNWATCHED_MS 1000
+/* A failure stays visible for this much of the next attempt, so that its alert does not flap. */
+#define FAILURE_SHOWN_MS 60000
 
 /* The pulls for the replacement of one pod. */
 struct update_fetch {
@@ -24,6 +26,8 @@ struct update_fetch {
     uint64_t template_hash;
     struct podspec *podspec; /* NULL if the template is invalid. */
     struct agent_pod pod;    /* It is in no table, and has only a namespace and pulls. */
+    struct pulls_wait failure;
+    boot_ms_t failure_until_boot_ms;
     bool is_watched;
 };
 
@@ -64,7 +68,18 @@ static void update_advance(struct agent *agent, struct update_fetch *update, str
         return;
     if (wait.reason[0] == '\0')
         pulls_describe(&update->pod, &wait);
-    (void)snprintf(use->missing, sizeof(use->missing), "%.*s", (int)sizeof(use->missing) - 1,
+    const boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (wait.reason[0] != '\0' && strcmp(wait.reason, "Pulling") != 0 &&
+        strcmp(wait.reason, "ContainerCreating") != 0) {
+        update->failure = wait;
+        update->failure_until_boot_ms = now_boot_ms + FAILURE_SHOWN_MS;
+    }
+    const bool has_failed = now_boot_ms < update->failure_until_boot_ms;
+    if (has_failed)
+        wait = update->failure;
+    (void)snprintf(use->missing, sizeof(use->missing), "%s%.*s",
+                   has_failed ? POD_USE_FETCH_FAILED : "",
+                   (int)(sizeof(use->missing) - sizeof(POD_USE_FETCH_FAILED)),
                    wait.message[0] != '\0' ? wait.message : "the download is queued");
 }
 

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "effect/pod_use.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -96,6 +98,23 @@ static bool is_healthy(const struct wire_assignment *assignment)
             assignment->reason.size_bytes == 0);
 }
 
+/* The old pod stays Ready while the data of its replacement cannot be fetched. */
+static void diagnose_update(struct problem_scan *scan, const struct wire_assignment *assignment,
+                            struct finding finding)
+{
+    buf_auto_t label = BUF_INIT, message = BUF_INIT;
+    if (assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING || assignment->message.size_bytes == 0)
+        return;
+    buf_append_bytes(&message, assignment->message);
+    buf_printf(&label, "%s/%s", finding.kind->singular, finding.name);
+    finding.type = &rollout_failed;
+    finding.label = buf_text(&label);
+    finding.message = buf_text(&message);
+    finding.quotes_tenant = true;
+    if (strstr(finding.message, POD_USE_FETCH_FAILED) != NULL && scan_find(scan, &finding) == NULL)
+        scan_add(scan, &finding);
+}
+
 static bool visit_assignment(void *context, const struct wire_assignment *visited)
 {
     struct problem_scan *scan = context;
@@ -119,6 +138,8 @@ static bool visit_assignment(void *context, const struct wire_assignment *visite
         /* A failed pod outlives its Job, and the schedule knows whether that still matters. */
         if (finding.schedule.kind == NULL || assignment.state != WIRE_ASSIGNMENT_STATE_FAILED)
             add_pod(scan, pods_present(scan->api, &assignment), finding);
+    } else {
+        diagnose_update(scan, &assignment, base);
     }
     if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && base.down_node == 0)
         diagnose_needs(scan, &assignment, base);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
 #include "shoal/problems.h"
 
@@ -451,6 +452,31 @@ START_TEST(a_running_pod_whose_volume_is_gone_or_replaced_is_reported)
 }
 END_TEST
 
+static bool copy_pod_uid(void *uid, const struct wire_assignment *assignment)
+{
+    memcpy(uid, assignment->pod_uid, sizeof(assignment->pod_uid));
+    return false;
+}
+
+static void report_use(struct pod_use use)
+{
+    rig_turn(&rig, 6000);
+    core_each_assignment(rig.core, copy_pod_uid, use.pod_uid);
+    rig_event(&rig, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+}
+
+START_TEST(an_update_that_cannot_fetch_its_data_is_reported)
+{
+    add_web("", "");
+    report_use((struct pod_use){.missing = "1 of 2 MB"});
+    expect_no_problem(WEB_KEY);
+    report_use((struct pod_use){.missing = POD_USE_FETCH_FAILED "status 404"});
+    expect_text(WEB_KEY "RolloutFailed", "summary", "status 404");
+    report_use((struct pod_use){.missing = ""});
+    expect_no_problem(WEB_KEY);
+}
+END_TEST
+
 START_TEST(a_restore_in_progress_is_shown)
 {
     static const char key[] = "namespace/default/persistentvolumeclaim/data/Restoring";
@@ -621,6 +647,7 @@ int main(void)
                         sizeof(references) / sizeof(references[0]));
     tcase_add_test(tcase, a_pod_that_waited_for_its_secret_is_not_reported);
     tcase_add_test(tcase, a_running_pod_whose_volume_is_gone_or_replaced_is_reported);
+    tcase_add_test(tcase, an_update_that_cannot_fetch_its_data_is_reported);
     tcase_add_test(tcase, a_restore_in_progress_is_shown);
     tcase_add_test(tcase, a_certificate_that_expires_soon_is_a_warning);
     tcase_add_test(tcase, a_credential_is_reported_before_it_expires);

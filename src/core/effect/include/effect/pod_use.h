@@ -27,4 +27,7 @@ struct pod_use {
     char missing[400]; /* What the update still waits for; "" if nothing. */
 };
 
+/* `missing` starts with this if waiting may not help. It becomes part of the pod's message. */
+#define POD_USE_FETCH_FAILED "the last download failed: "
+
 #endif
