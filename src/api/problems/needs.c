@@ -5,7 +5,8 @@
  *   secret, configmap  {missing: {name, key}, newest: {name, created}}, each optional. `newest` is
  *                      the most recently created object that provides variables
  *   claims             a set of the names of PVCs
- *   templates          a set of the names of a StatefulSet's volumeClaimTemplates */
+ *   templates          a set of the names of a StatefulSet's volumeClaimTemplates, or of a Job's
+ *                      volume per index */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -186,6 +187,12 @@ static json_t *find_needs(const struct core *core, const char *namespace_name, s
     spec = spec != NULL ? spec : json_object_get(version, "spec");
     json_t *templates =
         collect_names(field_at(version, "spec.volumeClaimTemplates"), "metadata.name", NULL);
+    const char *per_index = json_string_value(json_object_get(
+        field_at(version, "spec.template.metadata.annotations"), "shoal.dev/volume-per-index"));
+    if (per_index != NULL && strcmp(field_text(version, "spec.completionMode"), "Indexed") == 0 &&
+        field_at(field_find(field_at(spec, "volumes"), "name", per_index),
+                 "persistentVolumeClaim") != NULL)
+        (void)json_object_set_new(templates, per_index, json_null());
     json_t *needs = json_pack("{s:o, s:o}", "templates", templates, "claims",
                               collect_names(json_object_get(spec, "volumes"),
                                             "persistentVolumeClaim.claimName", templates));
@@ -330,7 +337,11 @@ void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *ass
     JSON_OBJECT_FOREACH (name, none, json_object_get(needs, "claims"))
         diagnose_claim(&pod, name);
     JSON_OBJECT_FOREACH (name, none, json_object_get(needs, "templates")) {
-        (void)snprintf(claim, sizeof(claim), "%s-%s", name, pod_name);
+        if (base.kind->runs_to_completion)
+            (void)snprintf(claim, sizeof(claim), "%s-%s-%" PRIu32, name, base.name,
+                           assignment->slot.ordinal);
+        else
+            (void)snprintf(claim, sizeof(claim), "%s-%s", name, pod_name);
         diagnose_claim(&pod, claim);
     }
 }

@@ -63,6 +63,10 @@ static bool redirects_claim(const json_t *before, const json_t *after)
     const char *pod = field_text(before, "metadata.name");
     const char *per_index =
         model_json_text(field_at(before, "metadata.annotations"), "shoal.dev/volume-per-index");
+    const char *wanted =
+        model_json_text(field_at(after, "metadata.annotations"), "shoal.dev/volume-per-index");
+    if (wanted != NULL && (per_index == NULL || strcmp(per_index, wanted) != 0))
+        return true; /* The pod would be placed by a PVC that it does not mount. */
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const json_t *volume = json_array_get(volumes, i);
         const char *name = field_text(volume, "name");
@@ -82,9 +86,10 @@ int model_admitted_check(const json_t *before, struct bytes after, struct error 
     json_auto_t *pod = model_body_parse(after);
     if (!redirects_claim(before, pod))
         return 0;
-    return error_set(error, ERROR_INVALID,
-                     "a webhook changed the volume of a volumeClaimTemplate, which Shoal does not "
-                     "support for the pods of a workload");
+    return error_set(
+        error, ERROR_INVALID,
+        "a webhook changed the volume of a volumeClaimTemplate or of "
+        "shoal.dev/volume-per-index, which Shoal does not support for the pods of a workload");
 }
 
 /* ---- Mutated workloads */

@@ -74,6 +74,16 @@ void model_claim_templates_mount(const json_t *templates, const char *pod_name, 
     }
 }
 
+void model_claim_templates_mount_index(const json_t *job, const char *suffix, json_t *pod_spec)
+{
+    json_auto_t *templates = model_claim_templates_of_job(job);
+    JSON_ARRAY_FOREACH (template, templates) {
+        const json_t *volume = field_find(field_at(pod_spec, "volumes"), "name", name_of(template));
+        (void)json_object_set_new(json_object_get(volume, "persistentVolumeClaim"), "claimName",
+                                  json_sprintf("%s-%s", name_of(template), suffix));
+    }
+}
+
 void model_claim_templates_complete(const json_t *templates, json_t *pod_spec)
 {
     JSON_ARRAY_FOREACH (template, templates) {

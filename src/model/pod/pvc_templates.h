@@ -19,6 +19,8 @@ bool model_claim_templates_have(const json_t *templates, const char *name);
 
 /* Adds a volume for each of the pod's PVCs to `pod_spec`, replacing volumes of the same name. */
 void model_claim_templates_mount(const json_t *templates, const char *pod_name, json_t *pod_spec);
+/* The same for a Job, whose volume keeps its `readOnly`. `suffix` is JOB-INDEX. */
+void model_claim_templates_mount_index(const json_t *job, const char *suffix, json_t *pod_spec);
 /* Adds placeholder volumes to a pod template for the PVC templates that it does not list. */
 void model_claim_templates_complete(const json_t *templates, json_t *pod_spec);
 

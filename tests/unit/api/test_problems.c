@@ -6,6 +6,7 @@
 #include "client.h"
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/admitted.h"
 #include "shoal/problems.h"
 
 #define PROBLEMS "/shoal/v1/problems"
@@ -477,6 +478,35 @@ START_TEST(an_update_that_cannot_fetch_its_data_is_reported)
 }
 END_TEST
 
+#define PER_INDEX "\"metadata\":{\"annotations\":{\"shoal.dev/volume-per-index\":\"v\"}}"
+
+START_TEST(the_pod_of_an_index_needs_only_its_own_volume)
+{
+    again("POST", CLAIMS, CLAIM("\"name\":\"v-j-0\",\"finalizers\":[\"example.com/hold\"]"), 201);
+    again("POST", "/apis/batch/v1/namespaces/default/jobs",
+          "{\"metadata\":{\"name\":\"j\"},\"spec\":{\"completionMode\":\"Indexed\","
+          "\"completions\":1,\"template\":{" PER_INDEX ",\"spec\":" POD_SPEC
+          ",\"restartPolicy\":\"Never\",\"volumes\":[{\"name\":\"v\",\"persistentVolumeClaim\":{"
+          "\"claimName\":\"unused\",\"readOnly\":true}}]}}}}",
+          201);
+    rig_skip(&rig, 30000);
+    expect_no_problem("job/j/");
+    again("GET", "/api/v1/namespaces/default/pods", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "\"claimName\":\"v-j-0\",\"readOnly\":true"));
+    again("DELETE", CLAIMS "/v-j-0", NULL, 200);
+    expect_text("namespace/default/job/j/VolumeDeleting", "summary", "\"v-j-0\"");
+}
+END_TEST
+
+START_TEST(a_webhook_cannot_add_a_volume_per_index)
+{
+    const struct bytes after = TEXT("{" PER_INDEX "}");
+    json_auto_t *without = json_object(), *with = json_loads("{" PER_INDEX "}", 0, NULL);
+    ck_assert_int_eq(model_admitted_check(with, after, &ERROR_INIT), 0);
+    ck_assert_int_eq(model_admitted_check(without, after, &ERROR_INIT), -1);
+}
+END_TEST
+
 START_TEST(a_restore_in_progress_is_shown)
 {
     static const char key[] = "namespace/default/persistentvolumeclaim/data/Restoring";
@@ -648,6 +678,8 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_waited_for_its_secret_is_not_reported);
     tcase_add_test(tcase, a_running_pod_whose_volume_is_gone_or_replaced_is_reported);
     tcase_add_test(tcase, an_update_that_cannot_fetch_its_data_is_reported);
+    tcase_add_test(tcase, the_pod_of_an_index_needs_only_its_own_volume);
+    tcase_add_test(tcase, a_webhook_cannot_add_a_volume_per_index);
     tcase_add_test(tcase, a_restore_in_progress_is_shown);
     tcase_add_test(tcase, a_certificate_that_expires_soon_is_a_warning);
     tcase_add_test(tcase, a_credential_is_reported_before_it_expires);

@@ -315,8 +315,7 @@ static void individualize(const json_t *object, const struct model_pod_identity 
         model_json_put(pod_spec, "hostname", json_string(hostname));
     add_variable(json_object_get(pod_spec, "containers"), INDEX_VARIABLE, index);
     add_variable(json_object_get(pod_spec, "initContainers"), INDEX_VARIABLE, index);
-    json_auto_t *per_index = model_claim_templates_of_job(object);
-    model_claim_templates_mount(per_index, hostname, pod_spec);
+    model_claim_templates_mount_index(object, hostname, pod_spec);
     json_auto_t *template = json_pack("{s:O, s:O}", "metadata", metadata, "spec", pod_spec);
     model_grid_individualize(template, place->ordinal);
     if (!is_gang(json_object_get(object, "metadata")))
