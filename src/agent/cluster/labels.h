@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "base/error.h"
+#include "base/time.h"
 #include "wire/wire.h"
 
 struct agent;
