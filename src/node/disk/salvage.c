@@ -102,7 +102,7 @@ int disk_salvage(const char *path, const char *directory, struct disk **ret_disk
     int result = state_verify(path, error);
     if (result == 0)
         result = open_read_only(disk, error);
-    else if (error->code == ERROR_CORRUPT)
+    else if (error->code == ERROR_CORRUPT || error->code == ERROR_UNSUPPORTED)
         result = copy_intact(disk, error);
     if (result == 0)
         *ret_disk = disk;

@@ -326,8 +326,18 @@ int state_scan(const char *state_path, struct state_scan *scan, struct error *er
     }
     buf_fini(&walk.last_key);
     mem_free(walk.taken);
-    const bool is_damage = walk.format == 0 || (walk.format > DISK_FORMAT && walk.has_valid_record);
-    return is_damage ? 0 : format_check(state_path, walk.format, error);
+    const bool may_be_damage = walk.format > DISK_FORMAT && walk.has_valid_record;
+    if (walk.format == 0 || (may_be_damage && scan->intact != NULL))
+        return 0;
+    const int result = format_check(state_path, walk.format, error);
+    if (may_be_damage) {
+        const struct error refusal = *error;
+        return error_set(error, refusal.code,
+                         "%.800s. If no newer version has used the file, it is damaged; run `shoal "
+                         "admin state repair`",
+                         refusal.message);
+    }
+    return result;
 }
 
 int state_verify(const char *state_path, struct error *error)

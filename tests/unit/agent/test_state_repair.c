@@ -200,7 +200,7 @@ START_TEST(a_raised_format_number_is_repaired)
         if (memcmp(file.data + at, "shoal.format", 12) == 0)
             file.data[at + 12 + (size_t)_i]++;
     write_file("state.mdb", file.data, file.size_bytes);
-    ck_assert(fixture_try_open(0) == NULL && fixture_error.code == ERROR_CORRUPT);
+    ck_assert(fixture_try_open(0) == NULL && strstr(fixture_error.message, "state repair") != NULL);
     ck_assert_int_eq(repair(false, "No record was lost"), 0);
     disk = fixture_open();
     ck_assert(has(disk, DISK_OBJECTS, "a", "b"));
