@@ -70,6 +70,10 @@ START_TEST(up_keeps_a_directory_in_its_volume)
         {.status = 200,
          .body = "{\"items\":[{" METADATA "\"shop-dir-state-db\","
                  "\"annotations\":{\"shoal.dev/compose-bind\":\"true\"}}}]}"},
+        NO_WORKLOADS, /* All kinds are listed, for the host paths in use. */
+        NOTHING,
+        NOTHING,
+        NOTHING,
         {.request = "GET " CORE "persistentvolumeclaims/shop-dir-state-db", .status = 403},
     };
     struct fake_run run =
