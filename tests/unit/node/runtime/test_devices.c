@@ -317,7 +317,8 @@ START_TEST(the_wait_for_a_hung_path_ends)
               mkdir("/dev/shm/hung", 0700) == 0 &&
               mount("none", "/dev/shm/hung", "fuse", 0, options) == 0);
     (void)host_devices_resolve(&container, &arena, &error);
-    const bool responds = pool_await_path("/dev/shm/hung", UINT64_MAX, &(atomic_bool){true});
+    atomic_bool cancelled = true;
+    const bool responds = pool_await_path("/dev/shm/hung", UINT64_MAX, &cancelled);
     ck_assert(close(fd) == 0 && umount2("/dev/shm", MNT_DETACH) == 0);
     ck_assert(!responds && error.code == ERROR_UNAVAILABLE);
     arena_fini(&arena);
