@@ -55,6 +55,11 @@ _port_of_a_namespace_stays() {
 
 _port_of_the_host_stays() {
     local port
+    # The host's server starts just after the proxy has closed the port.
+    _port_ingress a | _port_tenant shop apply -f -
+    expect_soon 45 "the proxy listens" machine_exec m2 curl -so /dev/null -m 3 "http://$(machine_address m1)/"
+    _port_tenant shop delete ingress a
+    _port_leads_to 80 nobody
     _port_server shop web 22 1 | _port_tenant shop apply -f -
     _port_balancer shop 2222 | _port_tenant shop apply -f -
     _port_leads_to 2222 shop

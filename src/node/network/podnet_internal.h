@@ -131,6 +131,7 @@ struct podnet {
     size_t published_count, published_capacity;
     struct port_table ports;
     uint16_t proxy_ports[2];
+    bool has_proxy_socket[2]; /* In the latest list of sockets. */
     /* These need no lock. Until `proxy_until_ms`, a socket on the port is the proxy's. */
     _Atomic uint64_t proxy_until_ms[2];
     _Atomic bool is_proxy_port_taken[2];

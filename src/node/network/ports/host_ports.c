@@ -1,6 +1,7 @@
 /* Tracks who uses the node's ports, and adds those that pods own to the nftables port maps. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -152,6 +153,7 @@ static void note_listener(struct podnet *podnet, const struct port_owner *listen
     for (size_t i = 0; i < 2 && owner.protocol == IPPROTO_TCP; i++) {
         if (owner.port != podnet->proxy_ports[i] || monotonic_ms() >= podnet->proxy_until_ms[i])
             continue;
+        podnet->has_proxy_socket[i] = true;
         if (port_table_has_tcp(&podnet->ports, PORT_POD, owner.port))
             return; /* The pod's rule keeps the traffic from the proxy. */
         owner.kind = PORT_SHOAL;
@@ -159,6 +161,18 @@ static void note_listener(struct podnet *podnet, const struct port_owner *listen
     }
     if (owner.ip != podnet_gateway_ip(podnet) || owner.port != PODNET_DNS_PORT)
         (void)port_table_take(&podnet->ports, &owner, monotonic_ms());
+}
+
+/* Once the proxy is seen to have closed a port, the next socket on it is the host's. */
+static void note_listeners(struct podnet *podnet)
+{
+    uint64_t until_ms[] = {podnet->proxy_until_ms[0], podnet->proxy_until_ms[1]};
+    memset(podnet->has_proxy_socket, 0, sizeof(podnet->has_proxy_socket));
+    podnet->lacks_listeners = !podnet_each_listener(podnet, note_listener) ||
+                              podnet->ports.counts[PORT_HOST] >= PORT_OWNERS_MAX;
+    for (size_t i = 0; i < 2 && !podnet->lacks_listeners; i++)
+        if (until_ms[i] != UINT64_MAX && !podnet->has_proxy_socket[i])
+            (void)atomic_compare_exchange_strong(&podnet->proxy_until_ms[i], &until_ms[i], 0);
 }
 
 /* Without a list of sockets, only the ports that someone asks for can be examined. */
@@ -205,8 +219,7 @@ bool podnet_update_ports(struct podnet *podnet)
     port_table_idle(&podnet->ports);
     for (size_t i = 0; i < sizeof(tunnels) / sizeof(tunnels[0]); i++)
         (void)port_table_take(&podnet->ports, &tunnels[i], monotonic_ms());
-    podnet->lacks_listeners = !podnet_each_listener(podnet, note_listener) ||
-                              podnet->ports.counts[PORT_HOST] >= PORT_OWNERS_MAX;
+    note_listeners(podnet);
     /* Pods that have their ports come before those that wait. */
     for (int waits = 0; waits < 2; waits++)
         for (size_t i = 0; i < podnet->published_count; i++)
