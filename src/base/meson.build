@@ -11,6 +11,7 @@ base_lib = static_library('base', files(
     'intern.c',
     'json_skip.c',
     'limit.c',
+    'memo.c',
     'memory.c',
     'panic.c',
     'percent.c',
