@@ -5,6 +5,5 @@
 #include "validation/checker.h"
 
 /* The `check` function of the whole object. Also adds the default names. */
-void definition_check(struct model_checker *checker, json_t *object, const struct model_path *path);
 
 #endif

@@ -6,11 +6,11 @@
 
 #include <jansson.h>
 
-#include "arena.h"
 #include "base/buf.h"
 #include "base/error.h"
 #include "model/decode/workload.h"
 #include "model/kind.h"
+#include "model/kube/arena.h"
 #include "model/types.h"
 
 #define MODEL_ID_MAX 2147483647 /* The Kubernetes limit for user and group IDs. */

@@ -12,21 +12,6 @@
 #include "model/units/timestamp.h"
 #include "validation/formats.h"
 
-/* ---- Fields */
-
-static const struct model_schema_field reference[] = {
-    {.name = "kind", .type = MODEL_TYPE_STRING},
-    {.name = "namespace", .type = MODEL_TYPE_STRING},
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
-    {.name = "uid", .type = MODEL_TYPE_STRING},
-    {.name = "apiVersion", .type = MODEL_TYPE_STRING},
-    {.name = "resourceVersion", .type = MODEL_TYPE_STRING},
-    {.name = "fieldPath", .type = MODEL_TYPE_STRING},
-};
-
-const struct model_schema_object model_schema_object_reference = {"ObjectReference", reference,
-                                                                  MODEL_COUNT(reference), NULL};
-
 /* ---- Columns */
 
 void model_column_fill(const struct model_column *column, const json_t *object,
@@ -205,8 +190,6 @@ void model_check_endpoint_address(struct model_checker *checker, const char *tex
         model_check_dubious(checker, path, MODEL_REASON_INVALID, "'%s' %s", text,
                             model_endpoint_problem(&address));
 }
-
-const char *const model_concurrency_policies[] = {"Allow", "Forbid", "Replace", NULL};
 
 void model_check_schedule(struct model_checker *checker, json_t *object,
                           const struct model_path *path)

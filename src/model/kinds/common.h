@@ -10,58 +10,6 @@
 
 #define MODEL_SECONDS_MAX 2147483647
 
-/* The fields that every user-writable kind starts and ends with. */
-#define MODEL_FIELDS_BEGIN                                                                         \
-    {.name = "apiVersion", .type = MODEL_TYPE_STRING, .required = true},                           \
-        {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},                             \
-        {.name = "metadata",                                                                       \
-         .type = MODEL_TYPE_OBJECT,                                                                \
-         .object = &model_schema_object_meta,                                                      \
-         .default_value = "{}"}
-#define MODEL_FIELD_STATUS {.name = "status", .support = MODEL_SERVER}
-
-/* clang-format off */
-#define MODEL_FIELD_SPEC(schema) \
-    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &(schema), .required = true}
-/* A spec that may be omitted, and is then stored as {}. */
-#define MODEL_FIELD_OPTIONAL_SPEC(schema) \
-    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &(schema), .keep_zero = true, \
-     .default_value = "{}"}
-#define MODEL_FIELD_PROTOCOL \
-    {.name = "protocol", .type = MODEL_TYPE_STRING, .values = model_protocol_names, \
-     .default_value = "TCP"}
-
-/* The name of a CSI driver. */
-#define MODEL_FIELD_DRIVER(name_) \
-    {.name = (name_), .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, \
-     .required = true, .bytes_max = 63, \
-     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED), MODEL_AS(INVALID))}
-
-/* Fields of a workload's spec. */
-#define MODEL_FIELD_REPLICAS \
-    {.name = "replicas", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_REPLICAS_MAX, \
-     .default_value = "1"}
-#define MODEL_CAUSE_UNSELECTED \
-    MODEL_AT("template.metadata.labels", INVALID, "do not match spec.selector, which is required")
-#define MODEL_FIELD_SELECTOR_WITH(if_missing_) \
-    {.name = "selector", .type = MODEL_TYPE_OBJECT, .object = &model_schema_label_selector, \
-     .required = true, .if_missing = (if_missing_), .if_invalid = MODEL_CAUSES(MODEL_AS(INVALID))}
-#define MODEL_FIELD_SELECTOR \
-    MODEL_FIELD_SELECTOR_WITH(MODEL_CAUSES(MODEL_AS(REQUIRED), MODEL_CAUSE_UNSELECTED))
-#define MODEL_FIELD_TEMPLATE \
-    {.name = "template", .type = MODEL_TYPE_OBJECT, .object = &model_schema_pod_template, \
-     .required = true}
-#define MODEL_FIELD_HISTORY_LIMIT \
-    {.name = "revisionHistoryLimit", .type = MODEL_TYPE_INT, .keep_zero = true, \
-     .max = MODEL_SECONDS_MAX, .default_value = "10"}
-/* clang-format on */
-
-/* A workload's pod template: metadata and spec. */
-extern const struct model_schema_object model_schema_pod_template;
-extern const struct model_schema_object model_schema_job_spec;
-/* core/v1 ObjectReference. */
-extern const struct model_schema_object model_schema_object_reference;
-
 /* Reports an error if the selector does not match the template's labels. */
 void model_check_selection(struct model_checker *checker, const json_t *object,
                            const struct model_path *path);
@@ -88,12 +36,6 @@ void model_check_immutable(struct model_checker *checker, const json_t *before, 
 /* Validates the IP address of an endpoint. If `is_used`, also reports one that Services skip. */
 void model_check_endpoint_address(struct model_checker *checker, const char *text, bool is_used,
                                   const struct model_path *path);
-
-/* Validates the schedule and timeZone fields of a spec. */
-void model_check_schedule(struct model_checker *checker, json_t *object,
-                          const struct model_path *path);
-extern const char *const model_concurrency_policies[];
-#define MODEL_HISTORY_MAX 1000 /* Maximum finished runs to keep. */
 
 /* Fill functions for columns. */
 void model_cell_age(const json_t *object, struct model_cell *cell);

@@ -8,8 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/units/quantity.h"
 
-#define HUGE_MEDIUM    "HugePages"
-#define NAME_BYTES_MAX 80 /* A resource name has at most 63, and may follow "requests.". */
+#define HUGE_MEDIUM "HugePages"
 
 static uint64_t size_after(const char *text, const char *prefix)
 {

@@ -6,9 +6,6 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-/* Maximum volumeClaimTemplates; more than any real pod needs. */
-#define MODEL_CLAIM_TEMPLATES_MAX 32
-
 /* Returns the templates of a canonical object of any kind. The result is NULL or empty if there are
  * none. */
 const json_t *model_claim_templates(const json_t *object);

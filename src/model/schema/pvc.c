@@ -1,4 +1,4 @@
-/* Schema of core/v1 PersistentVolumeClaimSpec, for PVCs and PVC templates. */
+/* Cross-field validation of PVCs and PVC templates. */
 #include <string.h>
 
 #include "base/json_foreach.h"
@@ -65,17 +65,6 @@ void model_check_storage(struct model_checker *checker, const json_t *map,
                               MODEL_REASON_INVALID, "must be greater than zero, for example 10Gi");
 }
 
-static const struct model_schema_field resources[] = {
-    {.name = "limits",
-     .type = MODEL_TYPE_QUANTITY,
-     .shape = MODEL_SHAPE_MAP,
-     MODEL_IGNORE("the request determines the size of a volume")},
-    {.name = "requests", .type = MODEL_TYPE_QUANTITY, .shape = MODEL_SHAPE_MAP},
-};
-static const struct model_schema_object schema_resources = {"VolumeResourceRequirements", resources,
-                                                            MODEL_COUNT(resources), NULL};
-
-const char *const model_volume_modes[] = {"Filesystem", "Block", NULL};
 const char *const model_access_modes[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
                                           "ReadWriteOncePod", NULL};
 
@@ -83,36 +72,14 @@ const char *const model_access_modes[] = {"ReadWriteOnce", "ReadOnlyMany", "Read
     "must be PersistentVolumeClaim: snapshots are ordinary claims, created with "                  \
     "`shoal volume snapshot CLAIM`"
 
-static void check_source(struct model_checker *checker, json_t *object,
-                         const struct model_path *path)
+void model_check_typed_local_object_reference(struct model_checker *checker, json_t *object,
+                                              const struct model_path *path)
 {
     const char *kind = model_json_text(object, "kind");
     if (kind != NULL && strcmp(kind, "PersistentVolumeClaim") != 0)
         model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
                            REASON_SNAPSHOTS);
 }
-
-#define SOURCE_FIELDS                                                                              \
-    {.name = "apiGroup",                                                                           \
-     .type = MODEL_TYPE_STRING,                                                                    \
-     .support = MODEL_REJECTED,                                                                    \
-     .reason = "only PersistentVolumeClaims can be cloned, and they have no API group"},           \
-        {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},                             \
-    {                                                                                              \
-        .name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN,               \
-        .required = true                                                                           \
-    }
-static const struct model_schema_field source[] = {SOURCE_FIELDS};
-static const struct model_schema_object schema_source = {"TypedLocalObjectReference", source,
-                                                         MODEL_COUNT(source), check_source};
-static const struct model_schema_field source_ref[] = {
-    SOURCE_FIELDS,
-    {.name = "namespace",
-     .type = MODEL_TYPE_STRING,
-     MODEL_REJECT("a claim can be cloned only within its namespace")},
-};
-static const struct model_schema_object schema_source_ref = {"TypedObjectReference", source_ref,
-                                                             MODEL_COUNT(source_ref), check_source};
 
 /* Checks that dataSource and dataSourceRef agree. Kubernetes defaults each from the other. */
 static void check_sources(struct model_checker *checker, const json_t *object,
@@ -126,7 +93,8 @@ static void check_sources(struct model_checker *checker, const json_t *object,
                            "must name the same claim as dataSource; set only one of them");
 }
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_persistent_volume_claim_spec(struct model_checker *checker, json_t *object,
+                                              const struct model_path *path)
 {
     const json_t *requests = json_object_get(json_object_get(object, "resources"), "requests");
     model_check_volume_modes(checker, object, path);
@@ -170,26 +138,3 @@ void model_check_claim(struct model_checker *checker, json_t *object, const stru
     if (name != NULL && spec != NULL && json_object_get(spec, "storageClassName") == NULL)
         model_json_put(spec, "storageClassName", json_incref(name));
 }
-
-static const struct model_schema_field claim_spec[] = {
-    {.name = "accessModes",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .values = model_access_modes,
-     .items_max = 4,
-     .if_invalid = MODEL_CAUSES(MODEL_AT("accessModes", NOT_SUPPORTED, NULL))},
-    {.name = "resources", MODEL_OBJECT(schema_resources)},
-    {.name = "volumeName",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .if_invalid = MODEL_TOLERATED},
-    {.name = "selector", MODEL_OBJECT(model_schema_label_selector)},
-    {.name = "storageClassName", .type = MODEL_TYPE_STRING, .keep_zero = true},
-    {.name = "volumeMode", MODEL_ONE_OF(model_volume_modes), .default_value = "Filesystem"},
-    {.name = "dataSource", MODEL_OBJECT(schema_source)},
-    {.name = "dataSourceRef", MODEL_OBJECT(schema_source_ref)},
-    {.name = "volumeAttributesClassName", .type = MODEL_TYPE_STRING},
-};
-
-const struct model_schema_object model_schema_claim_spec = {"PersistentVolumeClaimSpec", claim_spec,
-                                                            MODEL_COUNT(claim_spec), check_spec};

@@ -14,8 +14,6 @@
 #include "source.h"
 #include "validation/checker.h"
 
-#define ATTRIBUTE_BYTES_MAX 4096
-
 /* ---- Validation */
 
 /* What a URL refers to. */
@@ -112,7 +110,8 @@ static void check_csi_secret(struct model_checker *checker, const json_t *secret
     model_check_ratcheted_format(checker, secret, "name", MODEL_FORMAT_SUBDOMAIN, path);
 }
 
-static void check_csi(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_csi_volume_source(struct model_checker *checker, json_t *object,
+                                   const struct model_path *path)
 {
     if (model_csi_is_external(object)) {
         check_csi_secret(checker, json_object_get(object, "nodePublishSecretRef"),
@@ -129,20 +128,6 @@ static void check_csi(struct model_checker *checker, json_t *object, const struc
         check_attributes(checker, json_object_get(object, "volumeAttributes"),
                          MODEL_PATH_KEY(path, "volumeAttributes"));
 }
-
-static const struct model_schema_field csi[] = {
-    MODEL_FIELD_DRIVER("driver"),
-    {.name = "readOnly", .type = MODEL_TYPE_BOOL, .keep_zero = true},
-    {.name = "fsType", .type = MODEL_TYPE_STRING},
-    {.name = "volumeAttributes",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_MAP,
-     .bytes_max = ATTRIBUTE_BYTES_MAX},
-    {.name = "nodePublishSecretRef", MODEL_OBJECT(model_schema_local_reference), .keep_zero = true},
-};
-
-const struct model_schema_object model_schema_csi = {"CSIVolumeSource", csi, MODEL_COUNT(csi),
-                                                     check_csi};
 
 /* ---- Decoding */
 

@@ -6,19 +6,13 @@
 #include "schema/tables.h"
 
 /* Checks that a Volume has at most one source, and applies the default. */
-void model_check_volume(struct model_checker *checker, json_t *object,
-                        const struct model_path *path);
 /* Checks the field "server" of a remote source. */
-void model_check_volume_server(struct model_checker *checker, json_t *object,
-                               const struct model_path *path);
 /* Checks the mountOptions of a PersistentVolume of a remote type. */
 void model_check_mount_options(struct model_checker *checker, const struct model_volume_type *type,
                                const json_t *list, const struct model_path *path);
 /* Decodes a Volume. The strings that its type does not set are "". */
 struct model_volume model_decode_volume(struct model_decoder *decoder, const json_t *json);
 
-/* Defined in csi.c. */
-extern const struct model_schema_object model_schema_csi;
 bool model_csi_is_source(const json_t *source);
 bool model_csi_is_external(const json_t *source);
 void model_decode_source(struct model_decoder *decoder, const json_t *source,

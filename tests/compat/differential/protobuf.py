@@ -56,17 +56,12 @@ ENCODERS = {
 
 class Schema:
     def __init__(self, path):
-        self.messages, self.packages, self.unions = {}, {}, set()
-        with open(path, encoding="utf-8") as lines:
-            for words in (line.split() for line in lines if line.strip() and not line.startswith("#")):
-                if words[0] == "package":
-                    package = self.packages[words[2]] = words[1]
-                elif words[0] in ("kind", "message", "union"):
-                    self.unions |= {f"{package}.{words[1]}"} if words[0] == "union" else set()
-                    fields = self.messages[f"{package}.{words[1]}"] = []
-                else:
-                    is_local = words[3] not in ENCODERS and words[3] not in ZERO and "." not in words[3]
-                    fields.append((int(words[0]), words[1], words[2], f"{package}.{words[3]}" if is_local else words[3]))
+        import kubernetes_schema  # From scripts/lib. The other users of this directory do not need it.
+        messages = kubernetes_schema.read(path)
+        self.messages = {name: [(field.number, field.name, field.form, field.type) for field in message.fields]
+                         for name, message in messages.items()}
+        self.packages = {message.api_version: name.partition(".")[0] for name, message in messages.items()}
+        self.unions = {name for name, message in messages.items() if message.is_union}
 
     def _value(self, tag, type_name, value):
         if type_name in ("bool", "int32", "int64"):

@@ -15,6 +15,7 @@ foreach name, suite : {
     'config': 'unit',
     'document': 'unit',
     'ingress': 'unit',
+    'kube': 'unit',
     'managed_fields': 'unit',
     'mlflow': 'unit',
     'manifests': 'golden',

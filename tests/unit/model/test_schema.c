@@ -1,4 +1,4 @@
-/* Checks the schema tables for consistency, and against the list of Kubernetes fields. */
+/* Checks the schema tables for consistency. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,7 +6,6 @@
 
 #include "../../../src/model/schema/tables.h"
 #include "base/memory.h"
-#include "model/encoding/protobuf_tables.h"
 #include "model/pod/volume_type.h"
 #include "model/schema/schema.h"
 #include "support.h"
@@ -69,79 +68,6 @@ START_TEST(every_row_is_consistent)
     for (size_t i = 0; i < objects_count; i++)
         for (size_t j = 0; j < objects[i]->fields_count; j++)
             check_field(objects[i], &objects[i]->fields[j]);
-}
-END_TEST
-
-/* ---- comparison with proto/kubernetes.schema */
-
-static void compare_object(const struct model_schema_object *object,
-                           const struct protobuf_message *message);
-
-static void compare_field(const struct model_schema_object *object,
-                          const struct protobuf_field *wire)
-{
-    static const enum model_type types[] = {[PROTOBUF_STRING] = MODEL_TYPE_STRING,
-                                            [PROTOBUF_BYTES] = MODEL_TYPE_STRING,
-                                            [PROTOBUF_BOOL] = MODEL_TYPE_BOOL,
-                                            [PROTOBUF_INT32] = MODEL_TYPE_INT,
-                                            [PROTOBUF_INT64] = MODEL_TYPE_INT,
-                                            [PROTOBUF_QUANTITY] = MODEL_TYPE_QUANTITY,
-                                            [PROTOBUF_INT_OR_STRING] = MODEL_TYPE_INT_OR_STRING,
-                                            [PROTOBUF_TIME] = MODEL_TYPE_STRING,
-                                            [PROTOBUF_MICRO_TIME] = MODEL_TYPE_STRING,
-                                            [PROTOBUF_MESSAGE] = MODEL_TYPE_OBJECT};
-    const struct model_schema_field *field = model_schema_find(object, wire->name);
-    ck_assert_msg(field != NULL, "%s has no %s", object->name, wire->name);
-    if (field->type == MODEL_TYPE_ANY)
-        return;
-    enum model_shape shape = wire->form == PROTOBUF_LIST  ? MODEL_SHAPE_LIST
-                             : wire->form == PROTOBUF_MAP ? MODEL_SHAPE_MAP
-                                                          : MODEL_SHAPE_SINGLE;
-    ck_assert_msg(field->type == types[wire->type] && field->shape == shape,
-                  "%s.%s has another type in Kubernetes", object->name, wire->name);
-    if (field->object != NULL)
-        compare_object(field->object, &model_protobuf_messages[wire->message_index]);
-}
-
-/* Returns the number of fields that the message has in JSON. */
-static size_t compare_fields(const struct model_schema_object *object,
-                             const struct protobuf_message *message)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < message->fields_count; i++) {
-        const struct protobuf_field *wire = &model_protobuf_fields[message->first_field_index + i];
-        if (wire->form == PROTOBUF_INLINE) {
-            count += compare_fields(object, &model_protobuf_messages[wire->message_index]);
-        } else {
-            compare_field(object, wire);
-            count++;
-        }
-    }
-    return count;
-}
-
-static void compare_object(const struct model_schema_object *object,
-                           const struct protobuf_message *message)
-{
-    /* Protobuf keeps the apiVersion and kind of an object in the envelope. */
-    bool has_type = message->api_version[0] != '\0' && model_schema_find(object, "kind") != NULL;
-    ck_assert_msg(compare_fields(object, message) + (has_type ? 2 : 0) == object->fields_count,
-                  "%s has a field that Kubernetes lacks", object->name);
-}
-
-START_TEST(every_kubernetes_field_is_classified)
-{
-    size_t compared_count = 0;
-    for (size_t i = 0; i < model_protobuf_messages_count; i++) {
-        const struct protobuf_message *message = &model_protobuf_messages[i];
-        const struct model_kind_info *kind =
-            model_kind_find_api(message->api_version, message->name);
-        if (kind == NULL || kind->schema == NULL)
-            continue;
-        compare_object(kind->schema, message);
-        compared_count++;
-    }
-    ck_assert_uint_gt(compared_count, 25);
 }
 END_TEST
 
@@ -280,7 +206,6 @@ int main(void)
     tcase_add_test(tcase, a_remote_volume_is_described_for_its_node);
     tcase_add_test(tcase, every_row_is_consistent);
     tcase_add_test(tcase, the_published_table_matches_the_schema);
-    tcase_add_test(tcase, every_kubernetes_field_is_classified);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -2,8 +2,8 @@
 #ifndef SHOAL_MODEL_ENCODING_YAML_POSITIONS_H
 #define SHOAL_MODEL_ENCODING_YAML_POSITIONS_H
 
-#include "decode/arena.h"
 #include "model/encoding/yaml_reader.h"
+#include "model/kube/arena.h"
 
 struct model_position_node {
     struct model_position at;

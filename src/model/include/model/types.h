@@ -7,19 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct model_pair {
-    const char *key;
-    const char *value;
-};
+#include "model/kube/kubernetes.h"
 
-/* A string map, such as labels or a nodeSelector. Keys are unique and sorted bytewise. */
-struct model_pairs {
-    const struct model_pair *items;
-    size_t count;
-};
-
-/* Returns the value for `key`, or NULL. O(log n). */
-const char *model_pairs_get(const struct model_pairs *pairs, const char *key);
 /* Returns true if `pairs` contains every pair in `wanted`, as a nodeSelector requires. */
 bool model_pairs_contain(const struct model_pairs *pairs, const struct model_pairs *wanted);
 

@@ -6,8 +6,8 @@
 #include "matching.h"
 #include "validation/formats.h"
 
-static void check_service(struct model_checker *checker, json_t *service,
-                          const struct model_path *path)
+void model_check_admission_service_reference(struct model_checker *checker, json_t *service,
+                                             const struct model_path *path)
 {
     const struct model_path *at = MODEL_PATH_KEY(path, "path");
     const char *rest = field_text(service, "path");
@@ -21,16 +21,6 @@ static void check_service(struct model_checker *checker, json_t *service,
         rest += 1 + strlen(segment);
     }
 }
-
-static const struct model_schema_field service[] = {
-    {.name = "namespace", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "name", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "path", .type = MODEL_TYPE_STRING, .keep_zero = true, .bytes_max = 2048},
-    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .default_value = "443"},
-};
-
-static const struct model_schema_object schema_service = {"ServiceReference", service,
-                                                          MODEL_COUNT(service), check_service};
 
 static void check_url(struct model_checker *checker, const char *url, const struct model_path *path)
 {
@@ -57,8 +47,8 @@ static void check_url(struct model_checker *checker, const char *url, const stru
             model_check_report(checker, path, MODEL_REASON_INVALID, "%s", faults[i].problem);
 }
 
-static void check_config(struct model_checker *checker, json_t *config,
-                         const struct model_path *path)
+void model_check_admission_webhook_client_config(struct model_checker *checker, json_t *config,
+                                                 const struct model_path *path)
 {
     const json_t *url = json_object_get(config, "url");
     if ((url == NULL) == (json_object_get(config, "service") == NULL))
@@ -67,15 +57,3 @@ static void check_config(struct model_checker *checker, json_t *config,
     else if (url != NULL)
         check_url(checker, field_text(config, "url"), MODEL_PATH_KEY(path, "url"));
 }
-
-static const struct model_schema_field config[] = {
-    {.name = "url", .type = MODEL_TYPE_STRING, .keep_zero = true, .bytes_max = 2048},
-    {.name = "service", .type = MODEL_TYPE_OBJECT, .object = &schema_service, .keep_zero = true},
-    {.name = "caBundle",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_BASE64,
-     .bytes_max = 512 << 10},
-};
-
-const struct model_schema_object model_schema_webhook_client_config = {
-    "WebhookClientConfig", config, MODEL_COUNT(config), check_config};

@@ -5,10 +5,6 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 
-const char *const model_admission_operations[] = {"*",      "CONNECT", "CREATE",
-                                                  "DELETE", "UPDATE",  NULL};
-const char *const model_admission_scopes[] = {"*", "Cluster", "Namespaced", NULL};
-
 /* ---- Rules */
 
 static void check_alone(struct model_checker *checker, const json_t *rule, const char *field,
@@ -75,17 +71,6 @@ void model_check_rule(struct model_checker *checker, json_t *rule, const struct 
 }
 
 /* ---- Match conditions */
-
-static const struct model_schema_field condition[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED, .required = true},
-    {.name = "expression",
-     .type = MODEL_TYPE_STRING,
-     .bytes_max = CEL_SOURCE_BYTES_MAX,
-     .required = true},
-};
-
-const struct model_schema_object model_schema_match_condition = {"MatchCondition", condition,
-                                                                 MODEL_COUNT(condition), NULL};
 
 void model_check_unique_names(struct model_checker *checker, const json_t *list,
                               const struct model_path *path)

@@ -11,16 +11,7 @@
 #define REPORT(path, name, reason, ...)                                                            \
     model_check_report(checker, MODEL_PATH_KEY((path), (name)), MODEL_REASON_##reason, __VA_ARGS__)
 
-/* Kubernetes' limits on audit annotations. */
-#define ANNOTATIONS_MAX            20
-#define VALUE_EXPRESSION_BYTES_MAX 5120
-
 /* clang-format off */
-#define CHOICE(name_, ...) \
-    .name = (name_), .type = MODEL_TYPE_STRING, .values = (const char *const[]){__VA_ARGS__, NULL}
-#define EXPRESSION(name_) .name = (name_), .type = MODEL_TYPE_STRING, .bytes_max = CEL_SOURCE_BYTES_MAX
-#define LIST_OF(name_, schema_) \
-    .name = (name_), .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST, .object = &(schema_)
 /* clang-format on */
 
 /* Reports each item of `list` that equals an earlier one, or whose member `key` does. */
@@ -41,33 +32,13 @@ static void check_distinct(struct model_checker *checker, const json_t *list, co
 
 /* ---- MatchResources */
 
-static void check_named_rule(struct model_checker *checker, json_t *rule,
-                             const struct model_path *path)
+void model_check_named_rule_with_operations(struct model_checker *checker, json_t *rule,
+                                            const struct model_path *path)
 {
     check_distinct(checker, json_object_get(rule, "resourceNames"), NULL,
                    MODEL_PATH_KEY(path, "resourceNames"));
     model_check_rule(checker, rule, path);
 }
-
-static const struct model_schema_field rule[] = {
-    {.name = "resourceNames",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .format = MODEL_FORMAT_PATH_SEGMENT},
-    MODEL_FIELDS_RULE,
-};
-static const struct model_schema_object schema_rule = {"NamedRuleWithOperations", rule,
-                                                       MODEL_COUNT(rule), check_named_rule};
-
-static const struct model_schema_field resources[] = {
-    MODEL_FIELD_ADMISSION_SELECTOR("namespaceSelector"),
-    MODEL_FIELD_ADMISSION_SELECTOR("objectSelector"),
-    {LIST_OF("resourceRules", schema_rule)},
-    {LIST_OF("excludeResourceRules", schema_rule)},
-    {CHOICE("matchPolicy", "Equivalent", "Exact"), .default_value = "Equivalent"},
-};
-static const struct model_schema_object schema_resources = {"MatchResources", resources,
-                                                            MODEL_COUNT(resources), NULL};
 
 /* ---- The policy */
 
@@ -80,8 +51,8 @@ static bool is_word(const char *text, const char *others)
     return fits;
 }
 
-static void check_param_kind(struct model_checker *checker, json_t *object,
-                             const struct model_path *path)
+void model_check_param_kind(struct model_checker *checker, json_t *object,
+                            const struct model_path *path)
 {
     const char *api_version = field_text(object, "apiVersion"), *slash = strchr(api_version, '/');
     const char *version = slash != NULL ? slash + 1 : api_version;
@@ -94,15 +65,8 @@ static void check_param_kind(struct model_checker *checker, json_t *object,
         REPORT(path, "kind", INVALID, "must be letters, digits and '-', starting with a letter");
 }
 
-static const struct model_schema_field param_kind[] = {
-    {.name = "apiVersion", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},
-};
-static const struct model_schema_object schema_param_kind = {
-    "ParamKind", param_kind, MODEL_COUNT(param_kind), check_param_kind};
-
-static void check_validation(struct model_checker *checker, json_t *object,
-                             const struct model_path *path)
+void model_check_validation(struct model_checker *checker, json_t *object,
+                            const struct model_path *path)
 {
     const char *message = field_text(object, "message");
     const struct bytes line = cel_trim(message);
@@ -110,29 +74,6 @@ static void check_validation(struct model_checker *checker, json_t *object,
         (line.size_bytes == 0 || strcspn((const char *)line.data, "\r\n") < line.size_bytes))
         REPORT(path, "message", INVALID, "must be one line that is not blank");
 }
-
-static const struct model_schema_field validation[] = {
-    {EXPRESSION("expression"), .required = true},
-    {EXPRESSION("message")},
-    {CHOICE("reason", "Forbidden", "Invalid", "RequestEntityTooLarge")},
-    {EXPRESSION("messageExpression")},
-};
-static const struct model_schema_object schema_validation = {
-    "Validation", validation, MODEL_COUNT(validation), check_validation};
-
-static const struct model_schema_field annotation[] = {
-    {.name = "key",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_LABEL_VALUE,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "valueExpression",
-     .type = MODEL_TYPE_STRING,
-     .bytes_max = VALUE_EXPRESSION_BYTES_MAX,
-     .required = true},
-};
-static const struct model_schema_object schema_annotation = {"AuditAnnotation", annotation,
-                                                             MODEL_COUNT(annotation), NULL};
 
 static void check_variable_names(struct model_checker *checker, const json_t *list,
                                  const struct model_path *path)
@@ -144,15 +85,8 @@ static void check_variable_names(struct model_checker *checker, const json_t *li
     }
 }
 
-static const struct model_schema_field variable[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .required = true, .is_checked_further = true},
-    {EXPRESSION("expression"), .required = true, .is_checked_further = true},
-};
-static const struct model_schema_object schema_variable = {"Variable", variable,
-                                                           MODEL_COUNT(variable), NULL};
-
-static void check_policy_spec(struct model_checker *checker, json_t *spec,
-                              const struct model_path *path)
+void model_check_validating_admission_policy_spec(struct model_checker *checker, json_t *spec,
+                                                  const struct model_path *path)
 {
     const json_t *annotations = json_object_get(spec, "auditAnnotations");
     struct cel_budget budget = CEL_REQUEST_BUDGET;
@@ -174,39 +108,6 @@ static void check_policy_spec(struct model_checker *checker, json_t *spec,
     policy_programs_compile(&programs, &budget, checker, path);
     policy_programs_fini(&programs);
 }
-
-static const struct model_schema_field policy_spec[] = {
-    {.name = "paramKind",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &schema_param_kind,
-     .keep_zero = true,
-     .atomic = true},
-    {.name = "matchConstraints",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &schema_resources,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED)),
-     .is_checked_further = true,
-     .atomic = true},
-    {LIST_OF("validations", schema_validation)},
-    {CHOICE("failurePolicy", "Fail", "Ignore"), .default_value = "Fail"},
-    {LIST_OF("auditAnnotations", schema_annotation), .items_max = ANNOTATIONS_MAX},
-    MODEL_FIELD_MATCH_CONDITIONS,
-    {LIST_OF("variables", schema_variable), .merge_key = "name"},
-};
-static const struct model_schema_object schema_policy_spec = {
-    "ValidatingAdmissionPolicySpec", policy_spec, MODEL_COUNT(policy_spec), check_policy_spec};
-
-static const struct model_schema_field policy[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &schema_policy_spec,
-     .default_value = "{}"},
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema_policy = {"ValidatingAdmissionPolicy", policy,
-                                                         MODEL_COUNT(policy), NULL};
 
 static void cell_validations(const json_t *object, struct model_cell *cell)
 {
@@ -237,15 +138,15 @@ const struct model_kind_info model_kind_validatingadmissionpolicy = {
     .category = "api-extensions",
     .writable = true,
     .allows_plain_finalizers = true,
-    .schema = &schema_policy,
+    .schema = &model_schema_validating_admission_policy,
     .columns = policy_columns,
     .columns_count = MODEL_COUNT(policy_columns),
 };
 
 /* ---- The binding */
 
-static void check_param_ref(struct model_checker *checker, json_t *object,
-                            const struct model_path *path)
+void model_check_param_ref(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
 {
     const bool has_name = field_text(object, "name")[0] != '\0';
     const bool has_selector = json_object_get(object, "selector") != NULL;
@@ -257,58 +158,15 @@ static void check_param_ref(struct model_checker *checker, json_t *object,
     }
 }
 
-static const struct model_schema_field param_ref[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_PATH_SEGMENT},
-    {.name = "namespace", .type = MODEL_TYPE_STRING},
-    {.name = "selector",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &model_schema_label_selector,
-     .keep_zero = true},
-    {CHOICE("parameterNotFoundAction", "Allow", "Deny"), .required = true},
-};
-static const struct model_schema_object schema_param_ref = {
-    "ParamRef", param_ref, MODEL_COUNT(param_ref), check_param_ref};
-
-static void check_binding_spec(struct model_checker *checker, json_t *spec,
-                               const struct model_path *path)
+void model_check_validating_admission_policy_binding_spec(struct model_checker *checker,
+                                                          json_t *spec,
+                                                          const struct model_path *path)
 {
     const json_t *actions = json_object_get(spec, "validationActions");
     check_distinct(checker, actions, NULL, MODEL_PATH_KEY(path, "validationActions"));
     if (model_binding_has_action(spec, "Deny") && model_binding_has_action(spec, "Warn"))
         REPORT(path, "validationActions", INVALID, "must not contain both Deny and Warn");
 }
-
-static const struct model_schema_field binding_spec[] = {
-    {.name = "policyName",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .required = true},
-    {.name = "paramRef",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &schema_param_ref,
-     .keep_zero = true,
-     .atomic = true},
-    {.name = "matchResources",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &schema_resources,
-     .keep_zero = true,
-     .atomic = true},
-    {CHOICE("validationActions", "Audit", "Deny", "Warn"), .shape = MODEL_SHAPE_LIST,
-     .required = true, .merge_key = ""},
-};
-static const struct model_schema_object schema_binding_spec = {
-    "ValidatingAdmissionPolicyBindingSpec", binding_spec, MODEL_COUNT(binding_spec),
-    check_binding_spec};
-
-static const struct model_schema_field binding[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &schema_binding_spec,
-     .default_value = "{}"},
-};
-static const struct model_schema_object schema_binding = {"ValidatingAdmissionPolicyBinding",
-                                                          binding, MODEL_COUNT(binding), NULL};
 
 static void cell_param_ref(const json_t *object, struct model_cell *cell)
 {
@@ -338,7 +196,7 @@ const struct model_kind_info model_kind_validatingadmissionpolicybinding = {
     .category = "api-extensions",
     .writable = true,
     .allows_plain_finalizers = true,
-    .schema = &schema_binding,
+    .schema = &model_schema_validating_admission_policy_binding,
     .columns = binding_columns,
     .columns_count = MODEL_COUNT(binding_columns),
 };

@@ -5,13 +5,6 @@
 #include "base/json_text.h"
 #include "matching.h"
 
-#define WEBHOOKS_MAX 256 /* In one configuration. Large operators have about 60. */
-
-static const struct model_schema_field rule[] = {MODEL_FIELDS_RULE};
-
-static const struct model_schema_object schema_rule = {"RuleWithOperations", rule,
-                                                       MODEL_COUNT(rule), model_check_rule};
-
 static void check_review_versions(struct model_checker *checker, const json_t *list,
                                   const struct model_path *path)
 {
@@ -31,8 +24,8 @@ static void check_review_versions(struct model_checker *checker, const json_t *l
                            "must include at least one of v1, v1beta1");
 }
 
-static void check_webhook(struct model_checker *checker, json_t *webhook,
-                          const struct model_path *path)
+void model_check_webhook(struct model_checker *checker, json_t *webhook,
+                         const struct model_path *path)
 {
     const char *name = field_text(webhook, "name");
     if (strchr(name, '.') == strrchr(name, '.'))
@@ -43,43 +36,10 @@ static void check_webhook(struct model_checker *checker, json_t *webhook,
 }
 
 /* clang-format off */
-#define CHOICE(name_, ...) \
-    .name = (name_), .type = MODEL_TYPE_STRING, .values = (const char *const[]){__VA_ARGS__, NULL}
 /* clang-format on */
 
-static const struct model_schema_field webhook[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, .required = true},
-    {.name = "clientConfig",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &model_schema_webhook_client_config,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED))},
-    {.name = "rules", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST, .object = &schema_rule},
-    {CHOICE("failurePolicy", "Fail", "Ignore"), .default_value = "Fail"},
-    {CHOICE("matchPolicy", "Equivalent", "Exact"), .default_value = "Equivalent"},
-    MODEL_FIELD_ADMISSION_SELECTOR("namespaceSelector"),
-    MODEL_FIELD_ADMISSION_SELECTOR("objectSelector"),
-    {CHOICE("sideEffects", "None", "NoneOnDryRun"), .required = true},
-    {.name = "timeoutSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = 30, .default_value = "10"},
-    {.name = "admissionReviewVersions",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .format = MODEL_FORMAT_LABEL_NAME,
-     .items_max = 32,
-     .is_checked_further = true,
-     .required = true},
-    MODEL_FIELD_MATCH_CONDITIONS,
-    /* Last, because a validating webhook lacks it. */
-    {CHOICE("reinvocationPolicy", "IfNeeded", "Never"), .default_value = "Never"},
-};
-
-static const struct model_schema_object schema_mutating_webhook = {
-    "MutatingWebhook", webhook, MODEL_COUNT(webhook), check_webhook};
-static const struct model_schema_object schema_validating_webhook = {
-    "ValidatingWebhook", webhook, MODEL_COUNT(webhook) - 1, check_webhook};
-
-static void check_configuration(struct model_checker *checker, json_t *object,
-                                const struct model_path *path)
+void model_check_mutating_webhook_configuration(struct model_checker *checker, json_t *object,
+                                                const struct model_path *path)
 {
     const struct model_path *at = MODEL_PATH_KEY(path, "webhooks");
     const json_t *webhooks = json_object_get(object, "webhooks");
@@ -97,20 +57,7 @@ static void check_configuration(struct model_checker *checker, json_t *object,
 }
 
 /* clang-format off */
-#define FIELD_WEBHOOKS(schema_) \
-    {.name = "webhooks", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST, \
-     .object = &(schema_), .items_max = WEBHOOKS_MAX, .merge_key = "name"}
 /* clang-format on */
-
-static const struct model_schema_field mutating[] = {MODEL_FIELDS_BEGIN,
-                                                     FIELD_WEBHOOKS(schema_mutating_webhook)};
-static const struct model_schema_field validating[] = {MODEL_FIELDS_BEGIN,
-                                                       FIELD_WEBHOOKS(schema_validating_webhook)};
-
-static const struct model_schema_object schema_mutating = {
-    "MutatingWebhookConfiguration", mutating, MODEL_COUNT(mutating), check_configuration};
-static const struct model_schema_object schema_validating = {
-    "ValidatingWebhookConfiguration", validating, MODEL_COUNT(validating), check_configuration};
 
 static void cell_webhooks(const json_t *object, struct model_cell *cell)
 {
@@ -131,7 +78,7 @@ const struct model_kind_info model_kind_mutatingwebhookconfiguration = {
     .category = "api-extensions",
     .writable = true,
     .allows_plain_finalizers = true,
-    .schema = &schema_mutating,
+    .schema = &model_schema_mutating_webhook_configuration,
     MODEL_LIST(columns),
 };
 
@@ -144,6 +91,6 @@ const struct model_kind_info model_kind_validatingwebhookconfiguration = {
     .category = "api-extensions",
     .writable = true,
     .allows_plain_finalizers = true,
-    .schema = &schema_validating,
+    .schema = &model_schema_validating_webhook_configuration,
     MODEL_LIST(columns),
 };

@@ -8,7 +8,7 @@
 /* Maximum CronJob name length. Its Jobs' names add "-" and a timestamp, and must fit in a label. */
 #define NAME_CHARS_MAX 52
 
-static void check_cronjob(struct model_checker *checker, json_t *object,
+void model_check_cron_job(struct model_checker *checker, json_t *object,
                           const struct model_path *path)
 {
     const char *name = model_json_text(json_object_get(object, "metadata"), "name");
@@ -26,8 +26,8 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
     workload->replicas = model_decode_boolean(decoder, spec, "suspend", false) ? 0 : 1;
 }
 
-static void check_template(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_job_template_spec(struct model_checker *checker, json_t *object,
+                                   const struct model_path *path)
 {
     const struct model_path *spec = MODEL_PATH_KEY(path, "spec");
     if (field_at(object, "spec.selector") != NULL)
@@ -37,47 +37,6 @@ static void check_template(struct model_checker *checker, json_t *object,
         model_check_report(checker, MODEL_PATH_KEY(spec, "manualSelector"),
                            MODEL_REASON_NOT_SUPPORTED, "must be false in a CronJob");
 }
-
-static const struct model_schema_field template_fields[] = {
-    {.name = "metadata", MODEL_OBJECT(model_schema_template_meta)},
-    MODEL_FIELD_SPEC(model_schema_job_spec),
-};
-static const struct model_schema_object schema_job_template = {
-    "JobTemplateSpec", template_fields, MODEL_COUNT(template_fields), check_template};
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "schedule", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "startingDeadlineSeconds",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_SECONDS_MAX},
-    {.name = "concurrencyPolicy",
-     MODEL_ONE_OF(model_concurrency_policies),
-     .default_value = "Allow"},
-    {.name = "suspend", .type = MODEL_TYPE_BOOL, .keep_zero = true, .default_value = "false"},
-    {.name = "jobTemplate", MODEL_OBJECT(schema_job_template), .required = true},
-    {.name = "successfulJobsHistoryLimit",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_HISTORY_MAX,
-     .default_value = "3"},
-    {.name = "failedJobsHistoryLimit",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_HISTORY_MAX,
-     .default_value = "1"},
-    {.name = "timeZone", .type = MODEL_TYPE_STRING},
-};
-static const struct model_schema_object schema_spec = {
-    "CronJobSpec", model_fields, MODEL_COUNT(model_fields), model_check_schedule};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"CronJob", fields, MODEL_COUNT(fields),
-                                                  check_cronjob};
 
 static void fill_suspend(const json_t *object, struct model_cell *cell)
 {
@@ -140,6 +99,6 @@ const struct model_kind_info model_kind_cronjob = {
     .pod_keys = pod_keys,
     .has_indirect_pods = true,
     .decode = decode,
-    .schema = &schema,
+    .schema = &model_schema_cron_job,
     MODEL_LIST(columns),
 };

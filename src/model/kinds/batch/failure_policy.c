@@ -51,7 +51,8 @@ void model_decode_failure_policy(struct model_decoder *decoder, const json_t *sp
 
 /* ---- Schema */
 
-static void check_rule(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_pod_failure_policy_rule(struct model_checker *checker, json_t *object,
+                                         const struct model_path *path)
 {
     bool by_code = json_object_get(object, "onExitCodes") != NULL;
     bool by_condition = json_object_get(object, "onPodConditions") != NULL;
@@ -60,8 +61,9 @@ static void check_rule(struct model_checker *checker, json_t *object, const stru
                            "must have either onExitCodes or onPodConditions");
 }
 
-static void check_codes(struct model_checker *checker, json_t *object,
-                        const struct model_path *path)
+void model_check_pod_failure_policy_on_exit_codes_requirement(struct model_checker *checker,
+                                                              json_t *object,
+                                                              const struct model_path *path)
 {
     const bool is_in = strcmp(field_text(object, "operator"), "In") == 0;
     const json_t *values = json_object_get(object, "values");
@@ -81,57 +83,6 @@ static void check_codes(struct model_checker *checker, json_t *object,
         previous = code;
     }
 }
-
-static const struct model_schema_field exit_codes[] = {
-    {.name = "containerName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    {.name = "operator", .type = MODEL_TYPE_STRING, .values = operators, .required = true},
-    {.name = "values",
-     .type = MODEL_TYPE_INT,
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = 255,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-};
-static const struct model_schema_object schema_exit_codes = {
-    "PodFailurePolicyOnExitCodesRequirement", exit_codes, MODEL_COUNT(exit_codes), check_codes};
-
-static const char *const condition_types[] = {"DisruptionTarget", NULL};
-static const char *const condition_statuses[] = {"True", NULL};
-static const struct model_schema_field pod_condition[] = {
-    {.name = "type",
-     .type = MODEL_TYPE_STRING,
-     .values = condition_types,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "status",
-     .type = MODEL_TYPE_STRING,
-     .values = condition_statuses,
-     .default_value = "True"},
-};
-static const struct model_schema_object schema_pod_condition = {
-    "PodFailurePolicyOnPodConditionsPattern", pod_condition, MODEL_COUNT(pod_condition), NULL};
-
-static const struct model_schema_field failure_rule[] = {
-    {.name = "action", .type = MODEL_TYPE_STRING, .values = actions, .required = true},
-    {.name = "onExitCodes", .type = MODEL_TYPE_OBJECT, .object = &schema_exit_codes},
-    {.name = "onPodConditions",
-     .type = MODEL_TYPE_OBJECT,
-     .shape = MODEL_SHAPE_LIST,
-     .object = &schema_pod_condition,
-     .items_max = 20},
-};
-static const struct model_schema_object schema_failure_rule = {
-    "PodFailurePolicyRule", failure_rule, MODEL_COUNT(failure_rule), check_rule};
-
-static const struct model_schema_field failure_policy[] = {
-    {.name = "rules",
-     .type = MODEL_TYPE_OBJECT,
-     .shape = MODEL_SHAPE_LIST,
-     .object = &schema_failure_rule,
-     .items_max = 20},
-};
-const struct model_schema_object model_schema_failure_policy = {"PodFailurePolicy", failure_policy,
-                                                                MODEL_COUNT(failure_policy), NULL};
 
 /* ---- Rules that involve the rest of the Job */
 

@@ -14,10 +14,6 @@
 #include "success_policy.h"
 #include "validation/formats.h"
 
-/* Maximum completions of a Job. Controllers support no more pod slots per workload. */
-#define COMPLETIONS_MAX 10000
-#define RETRIES_MAX     1000
-
 #define LABEL_NAME        "batch.kubernetes.io/job-name"
 #define LABEL_NAME_LEGACY "job-name"
 
@@ -129,7 +125,7 @@ static void put_defaults(json_t *spec)
     (void)json_object_update_missing(spec, defaults);
 }
 
-static void check_job(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_job(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const char *name = model_json_text(json_object_get(object, "metadata"), "name");
     if (name != NULL && strlen(name) > MODEL_NAMESPACE_CHARS_MAX)
@@ -173,7 +169,8 @@ static void check_managed_by(struct model_checker *checker, const char *name,
                            "must be a domain-prefixed path, such as example.com/controller");
 }
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_job_spec(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
     const char *mode = model_json_text(object, "completionMode");
     bool indexed = mode != NULL && strcmp(mode, "Indexed") == 0;
@@ -333,9 +330,9 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
     static const char *const modes[] = {"NonIndexed", "Indexed", NULL};
     struct model_job *run = &workload->run;
     run->parallelism =
-        (uint32_t)model_decode_integer(decoder, spec, "parallelism", 1, 0, COMPLETIONS_MAX);
+        (uint32_t)model_decode_integer(decoder, spec, "parallelism", 1, 0, MODEL_COMPLETIONS_MAX);
     run->completions =
-        (uint32_t)model_decode_integer(decoder, spec, "completions", 0, 0, COMPLETIONS_MAX);
+        (uint32_t)model_decode_integer(decoder, spec, "completions", 0, 0, MODEL_COMPLETIONS_MAX);
     run->any_completes = json_object_get(spec, "completions") == NULL;
     run->indexed = model_decode_choice(decoder, spec, "completionMode", modes, 0) == 1;
     run->gang = is_gang(json_object_get(json_object_get(spec, "template"), "metadata"));
@@ -359,56 +356,6 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
                          : run->any_completes ? run->parallelism
                                               : run->completions;
 }
-
-/* ---- Schema */
-
-static const char *const completion_modes[] = {"NonIndexed", "Indexed", NULL};
-static const char *const replacement_policies[] = {"TerminatingOrFailed", "Failed", NULL};
-
-static const struct model_schema_field job_spec[] = {
-    {.name = "parallelism", .type = MODEL_TYPE_INT, .keep_zero = true, .max = COMPLETIONS_MAX},
-    {.name = "completions",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = COMPLETIONS_MAX,
-     .is_checked_further = true},
-    {.name = "activeDeadlineSeconds",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_SECONDS_MAX},
-    {.name = "selector", MODEL_OBJECT(model_schema_label_selector)},
-    {.name = "manualSelector", .type = MODEL_TYPE_BOOL},
-    {.name = "template",
-     MODEL_OBJECT(model_schema_pod_template),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AT("template.spec.containers", REQUIRED, NULL),
-                                MODEL_AT("template.spec.restartPolicy", REQUIRED, NULL))},
-    {.name = "backoffLimit", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_SECONDS_MAX},
-    {.name = "ttlSecondsAfterFinished",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_SECONDS_MAX},
-    {.name = "completionMode", MODEL_ONE_OF(completion_modes), .is_checked_further = true},
-    {.name = "suspend", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
-    {.name = "podFailurePolicy", MODEL_OBJECT(model_schema_failure_policy), .keep_zero = true},
-    {.name = "backoffLimitPerIndex", .type = MODEL_TYPE_INT, .keep_zero = true, .max = RETRIES_MAX},
-    {.name = "maxFailedIndexes", .type = MODEL_TYPE_INT, .keep_zero = true, .max = COMPLETIONS_MAX},
-    {.name = "podReplacementPolicy", MODEL_ONE_OF(replacement_policies)},
-    {.name = "managedBy", .type = MODEL_TYPE_STRING, .keep_zero = true, .bytes_max = 63},
-    {.name = "successPolicy", MODEL_OBJECT(model_schema_success_policy), .keep_zero = true},
-    {.name = "scheduling", MODEL_REJECT("the pods of a Job are placed individually")},
-};
-
-const struct model_schema_object model_schema_job_spec = {"JobSpec", job_spec,
-                                                          MODEL_COUNT(job_spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(model_schema_job_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"Job", fields, MODEL_COUNT(fields), check_job};
 
 /* ---- Columns */
 
@@ -464,7 +411,7 @@ const struct model_kind_info model_kind_job = {
     .index_label = INDEX_NAME,
     .has_indexed_hostnames = is_indexed,
     .labels_with_name = "spec.template.labels",
-    .schema = &schema,
+    .schema = &model_schema_job,
     .check_update = check_update,
     MODEL_LIST(columns),
     .selectable = selectable,

@@ -5,8 +5,8 @@
 #define RUN_CHARS       6
 #define SCHEDULED_CHARS 9
 
-static void check_pipeline(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_pipeline(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
     bool scheduled = field_at(object, "spec.schedule") != NULL;
     model_check_steps(checker, object, path, scheduled ? SCHEDULED_CHARS : RUN_CHARS);
@@ -24,7 +24,8 @@ static void check_defaults(struct model_checker *checker, const json_t *object,
                                MODEL_REASON_REQUIRED, "is required when schedule is set");
 }
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_pipeline_spec(struct model_checker *checker, json_t *object,
+                               const struct model_path *path)
 {
     static const char *const others[] = {
         "timeZone", "concurrencyPolicy",          "startingDeadlineSeconds",
@@ -43,40 +44,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
     if (json_object_get(object, "failedRunsHistoryLimit") == NULL)
         model_json_put(object, "failedRunsHistoryLimit", json_integer(1));
 }
-
-/* The scheduling fields match those of a CronJob. */
-static const struct model_schema_field model_fields[] = {
-    MODEL_FIELD_PARAMETERS,
-    MODEL_FIELD_STEPS(true),
-    MODEL_FIELD_TTL,
-    MODEL_FIELD_MLFLOW,
-    {.name = "schedule", .type = MODEL_TYPE_STRING},
-    {.name = "timeZone", .type = MODEL_TYPE_STRING},
-    {.name = "concurrencyPolicy", .type = MODEL_TYPE_STRING, .values = model_concurrency_policies},
-    {.name = "startingDeadlineSeconds",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_SECONDS_MAX},
-    {.name = "suspend", .type = MODEL_TYPE_BOOL},
-    {.name = "successfulRunsHistoryLimit",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_HISTORY_MAX},
-    {.name = "failedRunsHistoryLimit",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_HISTORY_MAX},
-};
-static const struct model_schema_object schema_spec = {"PipelineSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"Pipeline", fields, MODEL_COUNT(fields),
-                                                  check_pipeline};
 
 static void fill_steps(const json_t *object, struct model_cell *cell)
 {
@@ -101,6 +68,6 @@ const struct model_kind_info model_kind_pipeline = {
     .writable = true,
     .name_is_label = true,
     .jobs = model_step_jobs,
-    .schema = &schema,
+    .schema = &model_schema_pipeline,
     MODEL_LIST(columns),
 };

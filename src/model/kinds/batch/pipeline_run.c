@@ -4,7 +4,8 @@
 #include "base/json_foreach.h"
 #include "steps.h"
 
-static void check_run(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_pipeline_run(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
     const json_t *spec = json_object_get(object, "spec");
     const json_t *parameters = json_object_get(spec, "parameters");
@@ -26,25 +27,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     for (size_t i = 0; i < MODEL_COUNT(fields); i++)
         model_check_unchanged(checker, before, after, fields[i], "start a new run");
 }
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "pipeline", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    MODEL_FIELD_PARAMETERS,
-    MODEL_FIELD_STEPS(false),
-    MODEL_FIELD_TTL,
-    MODEL_FIELD_MLFLOW,
-    {.name = "fresh", .type = MODEL_TYPE_BOOL},
-};
-static const struct model_schema_object schema_spec = {"PipelineRunSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), NULL};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"PipelineRun", fields, MODEL_COUNT(fields),
-                                                  check_run};
 
 static void fill_status(const json_t *object, struct model_cell *cell)
 {
@@ -89,7 +71,7 @@ const struct model_kind_info model_kind_pipelinerun = {
     .name_is_label = true,
     .runs_to_completion = true,
     .jobs = model_step_jobs,
-    .schema = &schema,
+    .schema = &model_schema_pipeline_run,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

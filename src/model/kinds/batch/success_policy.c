@@ -4,8 +4,6 @@
 
 #include "model/object/job.h"
 
-#define SUCCESS_RULES_MAX 20
-
 void model_decode_success_policy(struct model_decoder *decoder, const json_t *spec,
                                  struct model_job *run)
 {
@@ -28,29 +26,6 @@ void model_decode_success_policy(struct model_decoder *decoder, const json_t *sp
     run->success_rules = rules;
     run->success_rules_count = count;
 }
-
-/* ---- Schema */
-
-static const struct model_schema_field success_rule[] = {
-    {.name = "succeededIndexes",
-     .type = MODEL_TYPE_STRING,
-     .keep_zero = true,
-     .bytes_max = 64 << 10},
-    {.name = "succeededCount", .type = MODEL_TYPE_INT, .keep_zero = true, .max = INT32_MAX},
-};
-static const struct model_schema_object schema_success_rule = {"SuccessPolicyRule", success_rule,
-                                                               MODEL_COUNT(success_rule), NULL};
-
-static const struct model_schema_field success_policy[] = {
-    {.name = "rules",
-     .type = MODEL_TYPE_OBJECT,
-     .shape = MODEL_SHAPE_LIST,
-     .object = &schema_success_rule,
-     .items_max = SUCCESS_RULES_MAX,
-     .required = true},
-};
-const struct model_schema_object model_schema_success_policy = {"SuccessPolicy", success_policy,
-                                                                MODEL_COUNT(success_policy), NULL};
 
 /* ---- Rules that involve the rest of the Job */
 

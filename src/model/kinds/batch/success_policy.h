@@ -5,8 +5,6 @@
 #include "decode/decoder.h"
 #include "kinds/common.h"
 
-extern const struct model_schema_object model_schema_success_policy;
-
 /* Checks the policy against the other fields of a Job's `spec`. */
 void model_check_success_policy(struct model_checker *checker, const json_t *spec,
                                 const struct model_path *path);

@@ -4,22 +4,6 @@
 #include "kinds/common.h"
 #include "model/object/scale_decision.h"
 
-/* Kubernetes accepts any name, although no Service can have it. */
-#define NAME(name_)                                                                                \
-    {.name = (name_),                                                                              \
-     .type = MODEL_TYPE_STRING,                                                                    \
-     .format = MODEL_FORMAT_LABEL_NAME,                                                            \
-     .required = true,                                                                             \
-     .if_invalid = MODEL_TOLERATED}
-
-static const struct model_schema_field service[] = {
-    NAME("namespace"),
-    NAME("name"),
-    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .default_value = "443"},
-};
-static const struct model_schema_object schema_service = {"ServiceReference", service,
-                                                          MODEL_COUNT(service), NULL};
-
 static void check_group(struct model_checker *checker, const json_t *spec,
                         const struct model_path *path)
 {
@@ -34,7 +18,8 @@ static void check_group(struct model_checker *checker, const json_t *spec,
                            "must be a domain with at least one dot, and not a built-in group");
 }
 
-static void check_spec(struct model_checker *checker, json_t *spec, const struct model_path *path)
+void model_check_api_service_spec(struct model_checker *checker, json_t *spec,
+                                  const struct model_path *path)
 {
     const bool is_local = json_object_get(spec, "service") == NULL;
     const bool has_bundle = field_text(spec, "caBundle")[0] != '\0';
@@ -54,34 +39,8 @@ static void check_spec(struct model_checker *checker, json_t *spec, const struct
                            is_local ? "requires service" : "cannot be set together with caBundle");
 }
 
-static const struct model_schema_field spec[] = {
-    {.name = "service", MODEL_OBJECT(schema_service), .keep_zero = true},
-    {.name = "group",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .is_checked_further = true},
-    {.name = "version",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_LABEL_NAME,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID)),
-     .is_checked_further = true},
-    {.name = "insecureSkipTLSVerify", .type = MODEL_TYPE_BOOL},
-    {.name = "caBundle",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_BASE64,
-     .bytes_max = 262144},
-    {.name = "groupPriorityMinimum",
-     .type = MODEL_TYPE_INT,
-     .min = 1,
-     .max = 20000,
-     .required = true},
-    {.name = "versionPriority", .type = MODEL_TYPE_INT, .min = 1, .max = 1000, .required = true},
-};
-static const struct model_schema_object schema_spec = {"APIServiceSpec", spec, MODEL_COUNT(spec),
-                                                       check_spec};
-
-static void check_root(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_api_service(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
 {
     buf_auto_t name = BUF_INIT;
     buf_printf(&name, "%s.%s", field_text(object, "spec.version"),
@@ -94,21 +53,6 @@ static void check_root(struct model_checker *checker, json_t *object, const stru
         check_group(checker, json_object_get(object, "spec"),
                     MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "group"));
 }
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec",
-     MODEL_OBJECT(schema_spec),
-     .required = true,
-     .if_missing = MODEL_CAUSES(
-         MODEL_AT("metadata.name", INVALID, "must be the version and the group"),
-         MODEL_AT("spec.group", REQUIRED, NULL), MODEL_AT("spec.version", INVALID, "is required"),
-         MODEL_AT("spec.groupPriorityMinimum", INVALID, "is required"),
-         MODEL_AT("spec.versionPriority", INVALID, "is required"))},
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"APIService", fields, MODEL_COUNT(fields),
-                                                  check_root};
 
 static void fill_service(const json_t *object, struct model_cell *cell)
 {
@@ -145,6 +89,6 @@ const struct model_kind_info model_kind_apiservice = {
     .writable = true,
     .name_is_segment = true, /* The name of the core group's APIService is "v1.". */
     .allows_plain_finalizers = true,
-    .schema = &schema,
+    .schema = &model_schema_api_service,
     MODEL_LIST(columns),
 };

@@ -2,10 +2,6 @@
  * below the API server depends on a CustomResourceDefinition. */
 #include "kinds/common.h"
 
-static const struct model_schema_field fields[] = {MODEL_FIELDS_BEGIN};
-
-static const struct model_schema_object schema = {"Custom", fields, MODEL_COUNT(fields), NULL};
-
 const struct model_kind_info model_kind_custom = {
     .kind = MODEL_KIND_CUSTOM,
     .group = "",
@@ -18,5 +14,5 @@ const struct model_kind_info model_kind_custom = {
     .namespaced = true, /* The key of each object says whether it is. */
     .writable = true,
     .allows_plain_finalizers = true,
-    .schema = &schema,
+    .schema = &model_schema_custom,
 };

@@ -13,61 +13,14 @@
 #define WORD_BYTES_MAX    128
 #define MESSAGE_BYTES_MAX 1024
 
-/* The name has no format, because an Event can be about an object of any kind. */
-static const struct model_schema_field reference_fields[] = {
-    {.name = "kind", .type = MODEL_TYPE_STRING},
-    {.name = "namespace", .type = MODEL_TYPE_STRING},
-    {.name = "name", .type = MODEL_TYPE_STRING},
-    {.name = "uid", .type = MODEL_TYPE_STRING},
-    {.name = "apiVersion", .type = MODEL_TYPE_STRING},
-    {.name = "resourceVersion", .type = MODEL_TYPE_STRING},
-    {.name = "fieldPath", .type = MODEL_TYPE_STRING},
-};
-static const struct model_schema_object reference_schema = {"ObjectReference", reference_fields,
-                                                            MODEL_COUNT(reference_fields), NULL};
-
-static const struct model_schema_field source_fields[] = {
-    {.name = "component", .type = MODEL_TYPE_STRING},
-    {.name = "host", .type = MODEL_TYPE_STRING},
-};
-static const struct model_schema_object source_schema = {"EventSource", source_fields,
-                                                         MODEL_COUNT(source_fields), NULL};
-
-static void check_series(struct model_checker *checker, json_t *series,
-                         const struct model_path *path)
+void model_check_event_series(struct model_checker *checker, json_t *series,
+                              const struct model_path *path)
 {
     model_check_micro_time(checker, series, "lastObservedTime", path);
 }
 
-static const struct model_schema_field series_fields[] = {
-    {.name = "count", .type = MODEL_TYPE_INT},
-    {.name = "lastObservedTime", .type = MODEL_TYPE_STRING},
-};
-static const struct model_schema_object series_schema = {"EventSeries", series_fields,
-                                                         MODEL_COUNT(series_fields), check_series};
-
 /* clang-format off */
-#define ALWAYS_PRESENT(table)                                                                      \
-    .type = MODEL_TYPE_OBJECT, .object = &(table), .keep_zero = true, .default_value = "{}"
 /* clang-format on */
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "involvedObject", ALWAYS_PRESENT(reference_schema)},
-    {.name = "reason", .type = MODEL_TYPE_STRING},
-    {.name = "message", .type = MODEL_TYPE_STRING, .bytes_max = 32768},
-    {.name = "source", ALWAYS_PRESENT(source_schema)},
-    {.name = "firstTimestamp", .type = MODEL_TYPE_STRING},
-    {.name = "lastTimestamp", .type = MODEL_TYPE_STRING},
-    {.name = "count", .type = MODEL_TYPE_INT},
-    {.name = "type", .type = MODEL_TYPE_STRING},
-    {.name = "eventTime", .type = MODEL_TYPE_STRING},
-    {.name = "series", MODEL_OBJECT(series_schema), .keep_zero = true},
-    {.name = "action", .type = MODEL_TYPE_STRING},
-    {.name = "related", MODEL_OBJECT(reference_schema), .keep_zero = true},
-    {.name = "reportingComponent", .type = MODEL_TYPE_STRING},
-    {.name = "reportingInstance", .type = MODEL_TYPE_STRING},
-};
 
 /* Validates the fields that an Event with an eventTime must have. */
 static void check_reporter(struct model_checker *checker, const json_t *event,
@@ -96,7 +49,7 @@ static void check_reporter(struct model_checker *checker, const json_t *event,
                            "must be at most %d bytes", MESSAGE_BYTES_MAX);
 }
 
-static void check(struct model_checker *checker, json_t *event, const struct model_path *path)
+void model_check_event(struct model_checker *checker, json_t *event, const struct model_path *path)
 {
     model_check_time(checker, event, "firstTimestamp", path);
     model_check_time(checker, event, "lastTimestamp", path);
@@ -104,8 +57,6 @@ static void check(struct model_checker *checker, json_t *event, const struct mod
     if (json_object_get(event, "eventTime") != NULL)
         check_reporter(checker, event, path);
 }
-
-static const struct model_schema_object schema = {"Event", fields, MODEL_COUNT(fields), check};
 
 /* ---- Columns */
 
@@ -209,7 +160,7 @@ const struct model_kind_info model_kind_event = {
     .name_is_segment = true,
     .legacy_version = &model_event_v1,
     .allows_plain_finalizers = true,
-    .schema = &schema,
+    .schema = &model_schema_event,
     .selectable = selectable,
     .unnamed = true,
     MODEL_LIST(columns),

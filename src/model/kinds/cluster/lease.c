@@ -4,17 +4,8 @@
 #include "kinds/common.h"
 #include "validation/times.h"
 
-static const struct model_schema_field spec_fields[] = {
-    {.name = "holderIdentity", .type = MODEL_TYPE_STRING, .keep_zero = true},
-    {.name = "leaseDurationSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = MODEL_SECONDS_MAX},
-    {.name = "acquireTime", .type = MODEL_TYPE_STRING},
-    {.name = "renewTime", .type = MODEL_TYPE_STRING},
-    {.name = "leaseTransitions", .type = MODEL_TYPE_INT, .max = INT32_MAX, .keep_zero = true},
-    {.name = "strategy", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
-    {.name = "preferredHolder", .type = MODEL_TYPE_STRING, .keep_zero = true},
-};
-
-static void check_spec(struct model_checker *checker, json_t *spec, const struct model_path *path)
+void model_check_lease_spec(struct model_checker *checker, json_t *spec,
+                            const struct model_path *path)
 {
     const char *strategy = field_text(spec, "strategy");
     model_check_micro_time(checker, spec, "acquireTime", path);
@@ -27,16 +18,6 @@ static void check_spec(struct model_checker *checker, json_t *spec, const struct
         model_check_report(checker, MODEL_PATH_KEY(path, "preferredHolder"), MODEL_REASON_FORBIDDEN,
                            "may be set only if strategy is set");
 }
-
-static const struct model_schema_object spec_schema = {"LeaseSpec", spec_fields,
-                                                       MODEL_COUNT(spec_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_OPTIONAL_SPEC(spec_schema),
-};
-
-static const struct model_schema_object schema = {"Lease", fields, MODEL_COUNT(fields), NULL};
 
 static const struct model_column columns[] = {
     {"Holder", "string/blank", false, NULL, "spec.holderIdentity"},
@@ -53,6 +34,6 @@ const struct model_kind_info model_kind_lease = {
     .writable = true,
     .unreplicated = true,
     .allows_plain_finalizers = true,
-    .schema = &schema,
+    .schema = &model_schema_lease,
     MODEL_LIST(columns),
 };

@@ -3,8 +3,8 @@
 #include "kinds/common.h"
 
 /* Labels the namespace with its name, as Kubernetes does, so that selectors can find it. */
-static void check_labels(struct model_checker *checker, json_t *object,
-                         const struct model_path *path)
+void model_check_namespace(struct model_checker *checker, json_t *object,
+                           const struct model_path *path)
 {
     json_t *meta = json_object_get(object, "metadata");
     const char *name = model_json_text(meta, "name");
@@ -16,27 +16,6 @@ static void check_labels(struct model_checker *checker, json_t *object,
     labels = model_json_ensure(meta, "labels", json_object);
     model_json_put(labels, "kubernetes.io/metadata.name", json_string(name));
 }
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "finalizers",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .format = MODEL_FORMAT_QUALIFIED,
-     .items_max = 64,
-     .keep_zero = true},
-};
-
-static const struct model_schema_object schema_spec = {"NamespaceSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), NULL};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec", MODEL_OBJECT(schema_spec)},
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"Namespace", fields, MODEL_COUNT(fields),
-                                                  check_labels};
 
 static const struct model_column columns[] = {
     {"Status", "string", false, NULL, "status.phase"},
@@ -57,7 +36,7 @@ const struct model_kind_info model_kind_namespace = {
     .writable = true,
     .defines_namespace = true,
     .apply_priority = 2, /* Apply a Namespace before the objects in it. */
-    .schema = &schema,
+    .schema = &model_schema_namespace,
     MODEL_LIST(columns),
     .selectable = selectable,
 };

@@ -10,13 +10,6 @@
 #include "kinds/common.h"
 #include "model/validation/name.h"
 
-#define URL_BYTES_MAX    512
-#define BUNDLE_BYTES_MAX (64 << 10)
-#define BUDGET_MAX       100000
-#define DOMAINS_MAX      256
-#define QUOTE(number)    #number
-#define TEXT_OF(macro)   QUOTE(macro)
-
 /* ---- ACMEIssuer */
 
 static bool is_one_word(const char *text)
@@ -37,13 +30,10 @@ static void check_bundle(struct model_checker *checker, const json_t *object,
 }
 
 /* clang-format off */
-#define FIELD_CA_BUNDLE \
-    {.name = "caBundle", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_BASE64, \
-     .bytes_max = BUNDLE_BYTES_MAX}
 /* clang-format on */
 
-static void check_domain(struct model_checker *checker, json_t *object,
-                         const struct model_path *path)
+void model_check_acme_domain(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
 {
     const json_t *names = json_object_get(object, "namespaces");
     for (size_t i = 0; i < json_array_size(names); i++) {
@@ -54,15 +44,8 @@ static void check_domain(struct model_checker *checker, json_t *object,
     }
 }
 
-static const struct model_schema_field domain[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, .required = true},
-    {.name = "namespaces", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST},
-};
-static const struct model_schema_object schema_domain = {"ACMEDomain", domain, MODEL_COUNT(domain),
-                                                         check_domain};
-
-static void check_rfc2136(struct model_checker *checker, json_t *object,
-                          const struct model_path *path)
+void model_check_acme_rfc2136(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
     const char *server = field_text(object, "nameserver"), *colon = strchr(server, ':');
     if (!is_one_word(server) || strpbrk(server, "[/") != NULL ||
@@ -71,18 +54,8 @@ static void check_rfc2136(struct model_checker *checker, json_t *object,
                            "must be a host name or an IP address, without a port");
 }
 
-static const char *const tsig_algorithms[] = {"hmac-sha256", "hmac-sha512", NULL};
-static const struct model_schema_field rfc2136[] = {
-    {.name = "nameserver", .type = MODEL_TYPE_STRING, .required = true, .bytes_max = 253},
-    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .default_value = "53"},
-    {.name = "tsigKeyName", .type = MODEL_TYPE_STRING, .required = true, .bytes_max = 253},
-    {.name = "tsigAlgorithm", MODEL_ONE_OF(tsig_algorithms), .default_value = "hmac-sha256"},
-};
-static const struct model_schema_object schema_rfc2136 = {"ACMERFC2136", rfc2136,
-                                                          MODEL_COUNT(rfc2136), check_rfc2136};
-
-static void check_httpreq(struct model_checker *checker, json_t *object,
-                          const struct model_path *path)
+void model_check_acme_httpreq(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
     const char *endpoint = field_text(object, "endpoint");
     if ((!string_has_prefix(endpoint, "https://") && !string_has_prefix(endpoint, "http://")) ||
@@ -92,15 +65,8 @@ static void check_httpreq(struct model_checker *checker, json_t *object,
     check_bundle(checker, object, path);
 }
 
-static const struct model_schema_field httpreq[] = {
-    {.name = "endpoint", .type = MODEL_TYPE_STRING, .required = true, .bytes_max = URL_BYTES_MAX},
-    FIELD_CA_BUNDLE,
-};
-static const struct model_schema_object schema_httpreq = {"ACMEHTTPReq", httpreq,
-                                                          MODEL_COUNT(httpreq), check_httpreq};
-
-static void check_dns01(struct model_checker *checker, json_t *object,
-                        const struct model_path *path)
+void model_check_acme_dns01(struct model_checker *checker, json_t *object,
+                            const struct model_path *path)
 {
     const json_t *domains = json_object_get(object, "domains");
     const bool has_rfc2136 = json_object_get(object, "rfc2136") != NULL;
@@ -118,24 +84,8 @@ static void check_dns01(struct model_checker *checker, json_t *object,
     }
 }
 
-static const struct model_schema_field dns01[] = {
-    {.name = "domains",
-     MODEL_OBJECT_LIST(schema_domain),
-     .required = true,
-     .items_max = DOMAINS_MAX},
-    {.name = "rfc2136", MODEL_OBJECT(schema_rfc2136)},
-    {.name = "httpreq", MODEL_OBJECT(schema_httpreq)},
-    {.name = "secretName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
-    {.name = "propagationSeconds",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = 3600,
-     .default_value = "60"},
-};
-static const struct model_schema_object schema_dns01 = {"ACMEDNS01", dns01, MODEL_COUNT(dns01),
-                                                        check_dns01};
-
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_acme_issuer_spec(struct model_checker *checker, json_t *object,
+                                  const struct model_path *path)
 {
     const char *server = field_text(object, "server"), *email = model_json_text(object, "email");
     if (!string_has_prefix(server, "https://") || !is_one_word(server))
@@ -146,34 +96,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                            "must be an email address, such as admin@example.com");
     check_bundle(checker, object, path);
 }
-
-static const struct model_schema_field spec[] = {
-    {.name = "server",
-     .type = MODEL_TYPE_STRING,
-     .bytes_max = URL_BYTES_MAX,
-     .default_value = MODEL_ACME_LETS_ENCRYPT},
-    {.name = "email", .type = MODEL_TYPE_STRING, .bytes_max = 254},
-    FIELD_CA_BUNDLE,
-    {.name = "dns01", MODEL_OBJECT(schema_dns01)},
-    {.name = "namespaceOrdersPerHour",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = BUDGET_MAX,
-     .default_value = TEXT_OF(MODEL_ACME_ORDERS_PER_HOUR)},
-    {.name = "namespaceCertificatesPerWeek",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = BUDGET_MAX,
-     .default_value = TEXT_OF(MODEL_ACME_CERTIFICATES_PER_WEEK)},
-};
-static const struct model_schema_object schema_spec = {"ACMEIssuerSpec", spec, MODEL_COUNT(spec),
-                                                       check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec", MODEL_OBJECT(schema_spec), .default_value = "{}"},
-};
-static const struct model_schema_object schema = {"ACMEIssuer", fields, MODEL_COUNT(fields), NULL};
 
 static const struct model_column issuer_columns[] = {
     {"Server", "string", false, NULL, "spec.server"},
@@ -189,7 +111,7 @@ const struct model_kind_info model_kind_acmeissuer = {
     .singular = "acmeissuer",
     .writable = true,
     .apply_priority = 1, /* Apply an issuer before the Ingresses that use it. */
-    .schema = &schema,
+    .schema = &model_schema_acme_issuer,
     .columns = issuer_columns,
     .columns_count = MODEL_COUNT(issuer_columns),
 };

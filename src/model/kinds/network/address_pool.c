@@ -41,7 +41,8 @@ static void check_range(struct model_checker *checker, const json_t *value, bool
                            "multicast address");
 }
 
-static void check_spec(struct model_checker *checker, json_t *spec, const struct model_path *path)
+void model_check_address_pool_spec(struct model_checker *checker, json_t *spec,
+                                   const struct model_path *path)
 {
     const json_t *ingress = json_object_get(spec, "ingress"), *api = json_object_get(spec, "api");
     const json_t *ranges = json_object_get(spec, "addresses");
@@ -54,30 +55,6 @@ static void check_spec(struct model_checker *checker, json_t *spec, const struct
         model_check_report(checker, list, MODEL_REASON_REQUIRED,
                            "is required unless ingress or api is set");
 }
-
-static const struct model_schema_field pool_spec[] = {
-    {.name = "ingress", .type = MODEL_TYPE_STRING},
-    {.name = "api", .type = MODEL_TYPE_STRING},
-    {.name = "addresses",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = MODEL_POOL_ITEMS_MAX},
-    {.name = "namespaces",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .format = MODEL_FORMAT_LABEL_NAME,
-     .items_max = MODEL_POOL_ITEMS_MAX},
-    {.name = "autoAssign", .type = MODEL_TYPE_BOOL, .keep_zero = true, .default_value = "true"},
-};
-static const struct model_schema_object schema_spec = {"AddressPoolSpec", pool_spec,
-                                                       MODEL_COUNT(pool_spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"AddressPool", fields, MODEL_COUNT(fields), NULL};
 
 static void fill_ranges(const json_t *object, struct model_cell *cell)
 {
@@ -109,6 +86,6 @@ const struct model_kind_info model_kind_addresspool = {
     .singular = "addresspool",
     .writable = true,
     .apply_priority = 1, /* Apply an AddressPool before the Services that use it. */
-    .schema = &schema,
+    .schema = &model_schema_address_pool,
     MODEL_LIST(columns),
 };

@@ -10,14 +10,6 @@
 
 static const char *const types[] = {"IPv4", "IPv6", "FQDN", NULL};
 
-static const struct model_schema_field conditions[] = {
-    {.name = "ready", .type = MODEL_TYPE_BOOL, .keep_zero = true},
-    {.name = "serving", .type = MODEL_TYPE_BOOL, .keep_zero = true},
-    {.name = "terminating", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
-};
-static const struct model_schema_object schema_conditions = {"EndpointConditions", conditions,
-                                                             MODEL_COUNT(conditions), NULL};
-
 /* Only IPv4 slices are used. No other slice may contain anything that reads as an IPv4 address. */
 static void check_address(struct model_checker *checker, const char *type, const char *text,
                           const struct model_path *path)
@@ -38,8 +30,8 @@ static void check_address(struct model_checker *checker, const char *type, const
     }
 }
 
-static void check_endpoint(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_endpoint(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
     const char *type = json_string_value(model_check_raw_field(checker, "addressType"));
     const json_t *addresses = json_object_get(object, "addresses");
@@ -56,24 +48,8 @@ static void check_endpoint(struct model_checker *checker, json_t *object,
                             "only the first address is used; give each address its own endpoint");
 }
 
-static const struct model_schema_field endpoint[] = {
-    {.name = "addresses",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = 100,
-     .required = true},
-    {.name = "conditions", MODEL_OBJECT(schema_conditions)},
-    {.name = "hostname", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    {.name = "targetRef", MODEL_OBJECT(model_schema_object_reference)},
-    {.name = "deprecatedTopology", MODEL_IGNORE("use nodeName instead")},
-    {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
-    {.name = "zone", .type = MODEL_TYPE_STRING},
-    {.name = "hints", MODEL_IGNORE("clients in every zone use all endpoints")},
-};
-static const struct model_schema_object schema_endpoint = {"Endpoint", endpoint,
-                                                           MODEL_COUNT(endpoint), check_endpoint};
-
-static void check_port(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_discovery_endpoint_port(struct model_checker *checker, json_t *object,
+                                         const struct model_path *path)
 {
     int64_t number = field_number(object, "port", 0);
     if (number < 1 || number > UINT16_MAX)
@@ -81,19 +57,9 @@ static void check_port(struct model_checker *checker, json_t *object, const stru
                             "must be between 1 and 65535 to receive traffic");
 }
 
-static const struct model_schema_field port[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    MODEL_FIELD_PROTOCOL,
-    {.name = "port", .type = MODEL_TYPE_INT, .keep_zero = true},
-    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
-};
-/* Kubernetes names this type EndpointPort, but core/v1 already has a type with that name. */
-static const struct model_schema_object schema_port = {"EndpointSlicePort", port, MODEL_COUNT(port),
-                                                       check_port};
-
 /* Kubernetes accepts a slice that no Service uses, because other programs may read it. */
-static void check_slice(struct model_checker *checker, json_t *object,
-                        const struct model_path *path)
+void model_check_endpoint_slice(struct model_checker *checker, json_t *object,
+                                const struct model_path *path)
 {
     const char *type = model_json_text(object, "addressType");
     const json_t *labels = json_object_get(json_object_get(object, "metadata"), "labels");
@@ -111,15 +77,6 @@ static void check_slice(struct model_checker *checker, json_t *object,
                          "the label %s is missing, so the slice belongs to no Service",
                          MODEL_LABEL_SERVICE_NAME);
 }
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "endpoints", MODEL_OBJECT_LIST(schema_endpoint), .items_max = MODEL_ENDPOINTS_MAX},
-    {.name = "ports", MODEL_OBJECT_LIST(schema_port), .items_max = MODEL_SERVICE_PORTS_MAX},
-    {.name = "addressType", MODEL_ONE_OF(types), .required = true},
-};
-static const struct model_schema_object schema = {"EndpointSlice", fields, MODEL_COUNT(fields),
-                                                  check_slice};
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
@@ -173,7 +130,7 @@ const struct model_kind_info model_kind_endpointslice = {
     .singular = "endpointslice",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_endpoint_slice,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

@@ -4,44 +4,15 @@
 #include "base/json_foreach.h"
 #include "kinds/common.h"
 
-static void check_address(struct model_checker *checker, json_t *object,
-                          const struct model_path *path)
+void model_check_endpoint_address_fields(struct model_checker *checker, json_t *object,
+                                         const struct model_path *path)
 {
     model_check_endpoint_address(checker, field_text(object, "ip"), true,
                                  MODEL_PATH_KEY(path, "ip"));
 }
 
-static const struct model_schema_field address_fields[] = {
-    {.name = "ip",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_IP,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "targetRef", MODEL_OBJECT(model_schema_object_reference)},
-    {.name = "hostname", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
-};
-static const struct model_schema_object schema_address = {
-    "EndpointAddress", address_fields, MODEL_COUNT(address_fields), check_address};
-
-static const struct model_schema_field port[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
-    MODEL_FIELD_PROTOCOL,
-    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
-};
-static const struct model_schema_object schema_port = {"EndpointPort", port, MODEL_COUNT(port),
-                                                       NULL};
-
-#define ADDRESSES(name_)                                                                           \
-    {.name = (name_),                                                                              \
-     .type = MODEL_TYPE_OBJECT,                                                                    \
-     .shape = MODEL_SHAPE_LIST,                                                                    \
-     .object = &schema_address,                                                                    \
-     .items_max = MODEL_ENDPOINTS_MAX}
-
-static void check_subset(struct model_checker *checker, json_t *object,
-                         const struct model_path *path)
+void model_check_endpoint_subset(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
 {
     const json_t *ports = json_object_get(object, "ports");
     const struct model_path *list = MODEL_PATH_KEY(path, "ports");
@@ -55,20 +26,6 @@ static void check_subset(struct model_checker *checker, json_t *object,
                                   MODEL_REASON_REQUIRED,
                                   "is required when there are several ports");
 }
-
-static const struct model_schema_field subset_fields[] = {
-    ADDRESSES("addresses"),
-    ADDRESSES("notReadyAddresses"),
-    {.name = "ports", MODEL_OBJECT_LIST(schema_port), .items_max = MODEL_SERVICE_PORTS_MAX},
-};
-static const struct model_schema_object schema_subset = {"EndpointSubset", subset_fields,
-                                                         MODEL_COUNT(subset_fields), check_subset};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "subsets", MODEL_OBJECT_LIST(schema_subset), .items_max = MODEL_ENDPOINT_GROUPS_MAX},
-};
-static const struct model_schema_object schema = {"Endpoints", fields, MODEL_COUNT(fields), NULL};
 
 /* Maximum endpoints shown in a cell, as in kubectl. */
 #define SHOWN_MAX 3
@@ -111,6 +68,6 @@ const struct model_kind_info model_kind_endpoints = {
     .short_name = "ep",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_endpoints,
     MODEL_LIST(columns),
 };

@@ -170,8 +170,9 @@ struct access_check {
 static void report_access(void *context, const char *key, enum model_reason reason,
                           const char *message)
 {
-    const struct access_check *check = context;
-    model_check_report(check->checker, MODEL_PATH_MAP_KEY(check->path, key), reason, "%s", message);
+    const struct access_check *model_check_ingress = context;
+    model_check_report(model_check_ingress->checker,
+                       MODEL_PATH_MAP_KEY(model_check_ingress->path, key), reason, "%s", message);
 }
 
 static void check_annotations(struct model_checker *checker, const json_t *object,
@@ -205,15 +206,16 @@ static void check_annotations(struct model_checker *checker, const json_t *objec
 
 /* ---- cross-field validation */
 
-static void check_backend(struct model_checker *checker, json_t *object,
-                          const struct model_path *path)
+void model_check_ingress_backend(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
 {
     if (json_object_get(object, "service") == NULL && model_check_has_no_errors(checker))
         model_check_report(checker, path, MODEL_REASON_INVALID,
                            "must have a service, such as {name: web, port: {number: 80}}");
 }
 
-static void check_port(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_service_backend_port(struct model_checker *checker, json_t *object,
+                                      const struct model_path *path)
 {
     bool named = json_object_get(object, "name") != NULL;
     bool numbered = json_object_get(object, "number") != NULL;
@@ -224,7 +226,8 @@ static void check_port(struct model_checker *checker, json_t *object, const stru
                            "must have either the number or the name of a Service port");
 }
 
-static void check_path(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_http_ingress_path(struct model_checker *checker, json_t *object,
+                                   const struct model_path *path)
 {
     const char *text = model_json_text(object, "path"), *type = model_json_text(object, "pathType");
     const struct model_path *at = MODEL_PATH_KEY(path, "path");
@@ -263,12 +266,14 @@ static void check_host(struct model_checker *checker, const char *host,
                            MODEL_SHOWN_CHARS_MAX, host);
 }
 
-static void check_rule(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_ingress_rule(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
     check_host(checker, model_json_text(object, "host"), MODEL_PATH_KEY(path, "host"));
 }
 
-static void check_tls(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_ingress_tls(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
 {
     const json_t *hosts = json_object_get(object, "hosts");
     const struct model_path *at = MODEL_PATH_KEY(path, "hosts");
@@ -302,7 +307,8 @@ static void check_rewrite(struct model_checker *checker, const json_t *object, c
     }
 }
 
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_ingress(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
 {
     const json_t *spec = json_object_get(object, "spec");
     const json_t *rules = json_object_get(spec, "rules");
@@ -320,88 +326,6 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
         model_check_report(checker, at, MODEL_REASON_INVALID,
                            "must have rules or a defaultBackend");
 }
-
-/* ---- Schema */
-
-static const char *const path_types[] = {"Exact", "Prefix", "ImplementationSpecific", NULL};
-
-static const struct model_schema_field port[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    {.name = "number", .type = MODEL_TYPE_INT, .max = 65535}, /* 0 means unset. */
-};
-static const struct model_schema_object schema_port = {"ServiceBackendPort", port,
-                                                       MODEL_COUNT(port), check_port};
-
-static const struct model_schema_field service[] = {
-    {.name = "name",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_LABEL_NAME,
-     .required = true},
-    {.name = "port", MODEL_OBJECT(schema_port), .required = true},
-};
-static const struct model_schema_object schema_service = {"IngressServiceBackend", service,
-                                                          MODEL_COUNT(service), NULL};
-
-static const struct model_schema_field backend[] = {
-    {.name = "resource", MODEL_REJECT("backends must be Services")},
-    {.name = "service", MODEL_OBJECT(schema_service)},
-};
-static const struct model_schema_object schema_backend = {"IngressBackend", backend,
-                                                          MODEL_COUNT(backend), check_backend};
-
-static const struct model_schema_field path_fields[] = {
-    {.name = "path", .type = MODEL_TYPE_STRING},
-    {.name = "backend", MODEL_OBJECT(schema_backend), .required = true},
-    {.name = "pathType", MODEL_ONE_OF(path_types), .required = true},
-};
-static const struct model_schema_object schema_path = {"HTTPIngressPath", path_fields,
-                                                       MODEL_COUNT(path_fields), check_path};
-
-static const struct model_schema_field http[] = {
-    {.name = "paths",
-     MODEL_OBJECT_LIST(schema_path),
-     .items_max = MODEL_INGRESS_PATHS_MAX,
-     .required = true},
-};
-static const struct model_schema_object schema_http = {"HTTPIngressRuleValue", http,
-                                                       MODEL_COUNT(http), NULL};
-
-static const struct model_schema_field rule[] = {
-    {.name = "host", .type = MODEL_TYPE_STRING},
-    {.name = "http", MODEL_OBJECT(schema_http)},
-};
-static const struct model_schema_object schema_rule = {"IngressRule", rule, MODEL_COUNT(rule),
-                                                       check_rule};
-
-static const struct model_schema_field tls[] = {
-    {.name = "hosts",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = MODEL_INGRESS_RULES_MAX},
-    {.name = "secretName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
-};
-static const struct model_schema_object schema_tls = {"IngressTLS", tls, MODEL_COUNT(tls),
-                                                      check_tls};
-
-static const struct model_schema_field ingress_spec[] = {
-    {.name = "defaultBackend", MODEL_OBJECT(schema_backend)},
-    {.name = "tls", MODEL_OBJECT_LIST(schema_tls), .items_max = MODEL_INGRESS_RULES_MAX},
-    {.name = "rules", MODEL_OBJECT_LIST(schema_rule), .items_max = MODEL_INGRESS_RULES_MAX},
-    {.name = "ingressClassName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
-};
-static const struct model_schema_object schema_spec = {"IngressSpec", ingress_spec,
-                                                       MODEL_COUNT(ingress_spec), NULL};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec",
-     MODEL_OBJECT(schema_spec),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID)),
-     .if_invalid = MODEL_CAUSES(MODEL_AS(INVALID))},
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"Ingress", fields, MODEL_COUNT(fields), check};
 
 /* ---- Columns */
 
@@ -445,6 +369,6 @@ const struct model_kind_info model_kind_ingress = {
     .short_name = "ing",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_ingress,
     MODEL_LIST(columns),
 };

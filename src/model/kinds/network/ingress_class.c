@@ -2,23 +2,6 @@
 #include "kinds/common.h"
 #include "model/decode/ingress.h"
 
-static const struct model_schema_field class_spec[] = {
-    {.name = "controller",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_FILE_PATH,
-     .default_value = MODEL_INGRESS_CONTROLLER},
-    {.name = "parameters", MODEL_IGNORE("configure each Ingress with annotations"), .quiet = true},
-};
-static const struct model_schema_object schema_spec = {"IngressClassSpec", class_spec,
-                                                       MODEL_COUNT(class_spec), NULL};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec", MODEL_OBJECT(schema_spec), .default_value = "{}"},
-};
-static const struct model_schema_object schema = {"IngressClass", fields, MODEL_COUNT(fields),
-                                                  NULL};
-
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     model_check_unchanged(checker, before, after, "controller",
@@ -48,7 +31,7 @@ const struct model_kind_info model_kind_ingressclass = {
     .plural = "ingressclasses",
     .singular = "ingressclass",
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_ingress_class,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

@@ -4,14 +4,10 @@
 #include "base/json_text.h"
 #include "kinds/common.h"
 
-#define RULES_MAX 256
-#define PEERS_MAX 256
-#define PORTS_MAX 64
-
 static const char *const types[] = {"Ingress", "Egress", NULL};
 
-static void check_block(struct model_checker *checker, json_t *object,
-                        const struct model_path *path)
+void model_check_ip_block(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
     const json_t *cidr = json_object_get(object, "cidr"), *except;
     struct model_subnet whole = {0}, part;
@@ -39,17 +35,8 @@ static void check_block(struct model_checker *checker, json_t *object,
     }
 }
 
-static const struct model_schema_field block_fields[] = {
-    {.name = "cidr", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "except",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = PEERS_MAX},
-};
-static const struct model_schema_object schema_block = {"IPBlock", block_fields,
-                                                        MODEL_COUNT(block_fields), check_block};
-
-static void check_peer(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_network_policy_peer(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path)
 {
     bool selects = json_object_get(object, "podSelector") != NULL ||
                    json_object_get(object, "namespaceSelector") != NULL;
@@ -62,15 +49,8 @@ static void check_peer(struct model_checker *checker, json_t *object, const stru
                            "must have podSelector, namespaceSelector or ipBlock");
 }
 
-static const struct model_schema_field peer_fields[] = {
-    {.name = "podSelector", MODEL_OBJECT(model_schema_label_selector), .keep_zero = true},
-    {.name = "namespaceSelector", MODEL_OBJECT(model_schema_label_selector), .keep_zero = true},
-    {.name = "ipBlock", MODEL_OBJECT(schema_block)},
-};
-static const struct model_schema_object schema_peer = {"NetworkPolicyPeer", peer_fields,
-                                                       MODEL_COUNT(peer_fields), check_peer};
-
-static void check_port(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_network_policy_port(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path)
 {
     const json_t *port = json_object_get(object, "port"), *end = json_object_get(object, "endPort");
     if (end == NULL || !model_check_has_no_errors(checker))
@@ -83,35 +63,9 @@ static void check_port(struct model_checker *checker, json_t *object, const stru
                            "must not be less than port");
 }
 
-static const struct model_schema_field port_fields[] = {
-    MODEL_FIELD_PROTOCOL,
-    {.name = "port", .type = MODEL_TYPE_INT_OR_STRING, .format = MODEL_FORMAT_PORT},
-    {.name = "endPort", .type = MODEL_TYPE_INT, .min = 1, .max = 65535},
-};
-static const struct model_schema_object schema_port = {"NetworkPolicyPort", port_fields,
-                                                       MODEL_COUNT(port_fields), check_port};
-
-#define PORTS                                                                                      \
-    {.name = "ports",                                                                              \
-     .type = MODEL_TYPE_OBJECT,                                                                    \
-     .shape = MODEL_SHAPE_LIST,                                                                    \
-     .object = &schema_port,                                                                       \
-     .items_max = PORTS_MAX}
-#define PEERS(name_)                                                                               \
-    {.name = (name_),                                                                              \
-     .type = MODEL_TYPE_OBJECT,                                                                    \
-     .shape = MODEL_SHAPE_LIST,                                                                    \
-     .object = &schema_peer,                                                                       \
-     .items_max = PEERS_MAX}
-static const struct model_schema_field ingress_fields[] = {PORTS, PEERS("from")};
-static const struct model_schema_object schema_ingress = {
-    "NetworkPolicyIngressRule", ingress_fields, MODEL_COUNT(ingress_fields), NULL};
-static const struct model_schema_field egress_fields[] = {PORTS, PEERS("to")};
-static const struct model_schema_object schema_egress = {"NetworkPolicyEgressRule", egress_fields,
-                                                         MODEL_COUNT(egress_fields), NULL};
-
 /* Defaults policyTypes as Kubernetes does. */
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_network_policy_spec(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path)
 {
     (void)checker;
     (void)path;
@@ -122,29 +76,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
         (void)json_array_append_new(given, json_string(types[1]));
     (void)json_object_set_new(object, "policyTypes", given);
 }
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "podSelector",
-     MODEL_OBJECT(model_schema_label_selector),
-     .keep_zero = true,
-     .default_value = "{}"},
-    {.name = "ingress", MODEL_OBJECT_LIST(schema_ingress), .items_max = RULES_MAX},
-    {.name = "egress", MODEL_OBJECT_LIST(schema_egress), .items_max = RULES_MAX},
-    {.name = "policyTypes",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .values = types,
-     .items_max = 2},
-};
-static const struct model_schema_object schema_spec = {"NetworkPolicySpec", model_fields,
-                                                       MODEL_COUNT(model_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec", MODEL_OBJECT(schema_spec), .default_value = "{}"},
-};
-static const struct model_schema_object schema = {"NetworkPolicy", fields, MODEL_COUNT(fields),
-                                                  NULL};
 
 static void fill_selector(const json_t *object, struct model_cell *cell)
 {
@@ -165,6 +96,6 @@ const struct model_kind_info model_kind_networkpolicy = {
     .short_name = "netpol",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_network_policy,
     MODEL_LIST(columns),
 };

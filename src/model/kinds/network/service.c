@@ -25,7 +25,8 @@ static bool has_node_ports(const json_t *spec)
     return is(spec, "type", "NodePort") || is(spec, "type", "LoadBalancer");
 }
 
-static void check_port(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_service_port(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
     const json_t *port = json_object_get(object, "port");
     (void)checker;
@@ -139,7 +140,8 @@ static void check_families(struct model_checker *checker, json_t *spec,
     (void)json_object_del(spec, "ipFamilies");
 }
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_service_spec(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
     bool external = is(object, "type", "ExternalName");
     bool named = json_object_get(object, "externalName") != NULL;
@@ -201,7 +203,8 @@ static void check_source_ranges(struct model_checker *checker, const json_t *obj
         model_check_warn(checker, at, "has no IPv4 range, so it blocks all clients");
 }
 
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_service(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
 {
     const json_t *spec = json_object_get(object, "spec");
     const struct model_path *at = MODEL_PATH_KEY(path, "spec");
@@ -233,118 +236,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 
 /* ---- Schema */
 
-static const char *const types[] = {"ClusterIP", "NodePort", "LoadBalancer", "ExternalName", NULL};
-static const char *const affinities[] = {"None", "ClientIP", NULL};
-static const char *const policies[] = {"Cluster", "Local", NULL};
 static const char *const families[] = {"IPv4", "IPv6", NULL};
-
-static const struct model_schema_field port[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    MODEL_FIELD_PROTOCOL,
-    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
-    {.name = "targetPort",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PORT,
-     .min = 0, /* Go clients send an unset targetPort as 0. */
-     .max = 65535},
-    {.name = "nodePort",
-     .type = MODEL_TYPE_INT,
-     .min = 0, /* 0 requests any free port. `check_ports` checks the lower bound of other values. */
-     .max = MODEL_NODE_PORT_MAX},
-    {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
-};
-
-static const struct model_schema_object schema_port = {"ServicePort", port, MODEL_COUNT(port),
-                                                       check_port};
-
-static const struct model_schema_field client_ip[] = {
-    {.name = "timeoutSeconds", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 1, .max = 86400},
-};
-
-static const struct model_schema_object schema_client_ip = {"ClientIPConfig", client_ip,
-                                                            MODEL_COUNT(client_ip), NULL};
-
-static const struct model_schema_field affinity[] = {
-    {.name = "clientIP", MODEL_OBJECT(schema_client_ip)},
-};
-
-static const struct model_schema_object schema_affinity = {"SessionAffinityConfig", affinity,
-                                                           MODEL_COUNT(affinity), NULL};
-
-static const struct model_schema_field service_spec[] = {
-    {.name = "ports",
-     MODEL_OBJECT_LIST(schema_port),
-     .items_max = MODEL_SERVICE_PORTS_MAX,
-     .merge_key = "port",
-     .merge_also = (const char *const[]){"protocol", NULL}},
-    {.name = "selector",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_MAP,
-     .atomic = true,
-     .key_format = MODEL_FORMAT_QUALIFIED,
-     .format = MODEL_FORMAT_LABEL_VALUE},
-    {.name = "clusterIP", .type = MODEL_TYPE_STRING},
-    {.name = "type", MODEL_ONE_OF(types), .default_value = "ClusterIP", .is_checked_further = true},
-    {.name = "externalIPs",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     MODEL_REJECT(
-         "a Service cannot choose arbitrary addresses; use type LoadBalancer or NodePort")},
-    {.name = "sessionAffinity", MODEL_ONE_OF(affinities), .default_value = "None"},
-    {.name = "loadBalancerIP", .type = MODEL_TYPE_STRING},
-    {.name = "loadBalancerSourceRanges",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = MODEL_SOURCE_RANGES_MAX},
-    {.name = "externalName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_DNS_NAME},
-    {.name = "externalTrafficPolicy", MODEL_ONE_OF(policies)},
-    {.name = "healthCheckNodePort",
-     .type = MODEL_TYPE_INT,
-     MODEL_IGNORE("no external load balancer is provisioned")},
-    {.name = "publishNotReadyAddresses", .type = MODEL_TYPE_BOOL},
-    {.name = "sessionAffinityConfig", MODEL_OBJECT(schema_affinity)},
-    {.name = "ipFamilyPolicy",
-     .type = MODEL_TYPE_STRING,
-     .support = MODEL_IGNORED,
-     .default_value = "SingleStack",
-     .harmless = "\"PreferDualStack\"",
-     .reason = "Services have only IPv4 addresses",
-     .keep_explicit = true},
-    {.name = "clusterIPs", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 2},
-    {.name = "ipFamilies",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .values = families,
-     .items_max = 2},
-    {.name = "allocateLoadBalancerNodePorts",
-     .type = MODEL_TYPE_BOOL,
-     .keep_zero = true,
-     .support = MODEL_IGNORED,
-     .default_value = "true",
-     .reason = "a LoadBalancer always has node ports"},
-    {.name = "loadBalancerClass",
-     .type = MODEL_TYPE_STRING,
-     MODEL_IGNORE("Shoal implements every LoadBalancer Service itself")},
-    {.name = "internalTrafficPolicy", MODEL_ONE_OF(policies)},
-    {.name = "trafficDistribution",
-     .type = MODEL_TYPE_STRING,
-     .harmless = "\"PreferSameNode\"",
-     MODEL_IGNORE("only PreferSameNode has an effect")},
-};
-
-static const struct model_schema_object schema_spec = {"ServiceSpec", service_spec,
-                                                       MODEL_COUNT(service_spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "spec",
-     MODEL_OBJECT(schema_spec),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AT("spec.ports", REQUIRED, NULL))},
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"Service", fields, MODEL_COUNT(fields), check};
 
 /* ---- Columns */
 
@@ -404,7 +296,7 @@ const struct model_kind_info model_kind_service = {
     .writable = true,
     .name_is_label = true,
     .routes_to_pods = true,
-    .schema = &schema,
+    .schema = &model_schema_service,
     .check_update = check_update,
     MODEL_LIST(columns),
     .selectable = selectable,

@@ -7,8 +7,6 @@
 #include "base/json_text.h"
 #include "kinds/common.h"
 
-static const char *const types[] = {"Container", "Pod", "PersistentVolumeClaim", NULL};
-
 /* Follows SetDefaults_LimitRangeItem in Kubernetes: `default` falls back to `max`, and
  * `defaultRequest` falls back to `default`, then to `min`. */
 static void apply_defaults(json_t *item)
@@ -44,7 +42,8 @@ static void check_bound(struct model_checker *checker, const json_t *item,
     }
 }
 
-static void check_item(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_limit_range_item(struct model_checker *checker, json_t *object,
+                                  const struct model_path *path)
 {
     static const char *const bounds[][2] = {{"defaultRequest", "min"},
                                             {"default", "min"},
@@ -66,33 +65,8 @@ static void check_item(struct model_checker *checker, json_t *object, const stru
         check_bound(checker, object, path, bounds[i][0], bounds[i][1]);
 }
 
-#define AMOUNTS(name_)                                                                             \
-    {.name = (name_),                                                                              \
-     .type = MODEL_TYPE_QUANTITY,                                                                  \
-     .shape = MODEL_SHAPE_MAP,                                                                     \
-     .key_format = MODEL_FORMAT_AMOUNT,                                                            \
-     .keep_zero = true}
-
-static const struct model_schema_field item_fields[] = {
-    {.name = "type",
-     MODEL_ONE_OF(types),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID)),
-     .if_invalid = MODEL_CAUSES(MODEL_AS(INVALID))},
-    AMOUNTS("max"),
-    AMOUNTS("min"),
-    AMOUNTS("default"),
-    AMOUNTS("defaultRequest"),
-    {.name = "maxLimitRequestRatio",
-     .type = MODEL_TYPE_QUANTITY,
-     .shape = MODEL_SHAPE_MAP,
-     .key_format = MODEL_FORMAT_AMOUNT,
-     .milli = true},
-};
-static const struct model_schema_object schema_item = {"LimitRangeItem", item_fields,
-                                                       MODEL_COUNT(item_fields), check_item};
-
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_limit_range_spec(struct model_checker *checker, json_t *object,
+                                  const struct model_path *path)
 {
     const json_t *items = json_object_get(object, "limits");
     const struct model_path *list = MODEL_PATH_KEY(path, "limits");
@@ -103,20 +77,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                                   MODEL_REASON_DUPLICATE, "is already used by another item");
     }
 }
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "limits",
-     MODEL_OBJECT_LIST(schema_item),
-     .items_max = 10}, /* The limit is low, because each item is checked for every container. */
-};
-static const struct model_schema_object schema_spec = {"LimitRangeSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_OPTIONAL_SPEC(schema_spec),
-};
-static const struct model_schema_object schema = {"LimitRange", fields, MODEL_COUNT(fields), NULL};
 
 static const struct model_column columns[] = {
     {"Created At", "date", false, NULL, "metadata.creationTimestamp"},
@@ -131,6 +91,6 @@ const struct model_kind_info model_kind_limitrange = {
     .short_name = "limits",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_limit_range,
     MODEL_LIST(columns),
 };

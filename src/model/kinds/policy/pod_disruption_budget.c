@@ -5,9 +5,8 @@
 #include "base/json_text.h"
 #include "kinds/common.h"
 
-static const char *const policies[] = {"IfHealthyBudget", "AlwaysAllow", NULL};
-
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_pod_disruption_budget_spec(struct model_checker *checker, json_t *object,
+                                            const struct model_path *path)
 {
     static const char *const names[] = {"minAvailable", "maxUnavailable"};
     size_t given_count = 0;
@@ -25,29 +24,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
         model_check_dubious(checker, path, MODEL_REASON_REQUIRED,
                             "must have minAvailable or maxUnavailable, such as maxUnavailable: 1");
 }
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "minAvailable",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PERCENT,
-     .keep_zero = true},
-    {.name = "selector", MODEL_OBJECT(model_schema_label_selector), .keep_zero = true},
-    {.name = "maxUnavailable",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PERCENT,
-     .keep_zero = true},
-    {.name = "unhealthyPodEvictionPolicy", MODEL_ONE_OF(policies)},
-};
-static const struct model_schema_object schema_spec = {"PodDisruptionBudgetSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_OPTIONAL_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"PodDisruptionBudget", fields,
-                                                  MODEL_COUNT(fields), NULL};
 
 static void fill(const json_t *share, struct model_cell *cell)
 {
@@ -85,6 +61,6 @@ const struct model_kind_info model_kind_poddisruptionbudget = {
     .writable = true,
     .name_is_segment = true,
     .allows_plain_finalizers = true,
-    .schema = &schema,
+    .schema = &model_schema_pod_disruption_budget,
     MODEL_LIST(columns),
 };

@@ -3,22 +3,6 @@
 #include "kinds/common.h"
 #include "model/decode/priority.h"
 
-static const char *const policies[] = {"PreemptLowerPriority", "Never", NULL};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "value",
-     .type = MODEL_TYPE_INT,
-     .min = INT32_MIN,
-     .max = MODEL_PRIORITY_USER_MAX,
-     .if_invalid = MODEL_CAUSES(MODEL_AS(FORBIDDEN)),
-     .keep_zero = true,
-     .default_value = "0"},
-    {.name = "globalDefault", .type = MODEL_TYPE_BOOL},
-    {.name = "description", .type = MODEL_TYPE_STRING},
-    {.name = "preemptionPolicy", MODEL_ONE_OF(policies), .default_value = "PreemptLowerPriority"},
-};
-
 /* As in Kubernetes, value and preemptionPolicy are immutable, because existing pods rely on
  * them. */
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
@@ -28,7 +12,8 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     model_check_fixed(checker, before, after, "preemptionPolicy", MODEL_REASON_INVALID, why);
 }
 
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_priority_class(struct model_checker *checker, json_t *object,
+                                const struct model_path *path)
 {
     const char *name = field_text(object, "metadata.name");
     if (string_has_prefix(name, "system-") &&
@@ -37,9 +22,6 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
                               MODEL_REASON_FORBIDDEN,
                               "the prefix system- is reserved for built-in classes");
 }
-
-static const struct model_schema_object schema = {"PriorityClass", fields, MODEL_COUNT(fields),
-                                                  check};
 
 static void fill_default(const json_t *object, struct model_cell *cell)
 {
@@ -62,7 +44,7 @@ const struct model_kind_info model_kind_priorityclass = {
     .short_name = "pc",
     .writable = true,
     .affects_priority = true,
-    .schema = &schema,
+    .schema = &model_schema_priority_class,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

@@ -8,12 +8,8 @@
 #include "model/admission/quota.h"
 #include "validation/formats.h"
 
-static const char *const scopes[] = {"Terminating",   "NotTerminating", "BestEffort",
-                                     "NotBestEffort", "PriorityClass",  NULL};
-static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
-
-static void check_expression(struct model_checker *checker, json_t *object,
-                             const struct model_path *path)
+void model_check_scoped_resource_selector_requirement(struct model_checker *checker, json_t *object,
+                                                      const struct model_path *path)
 {
     const char *operator= field_text(object, "operator");
     bool valued = strcmp(operator, "In") == 0 || strcmp(operator, "NotIn") == 0;
@@ -28,29 +24,8 @@ static void check_expression(struct model_checker *checker, json_t *object,
                                   : "must be empty when operator is Exists or DoesNotExist");
 }
 
-static const struct model_schema_field expression[] = {
-    {.name = "scopeName",
-     MODEL_ONE_OF(scopes),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID)),
-     .if_invalid = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "operator",
-     MODEL_ONE_OF(operators),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID)),
-     .if_invalid = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "values", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST, .items_max = 100},
-};
-static const struct model_schema_object schema_expression = {
-    "ScopedResourceSelectorRequirement", expression, MODEL_COUNT(expression), check_expression};
-
-static const struct model_schema_field selector[] = {
-    {.name = "matchExpressions", MODEL_OBJECT_LIST(schema_expression), .items_max = 20},
-};
-static const struct model_schema_object schema_selector = {"ScopeSelector", selector,
-                                                           MODEL_COUNT(selector), NULL};
-
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_resource_quota_spec(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path)
 {
     JSON_OBJECT_FOREACH (resource, amount, json_object_get(object, "hard")) {
         const struct model_path *at = MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, "hard"), resource);
@@ -67,31 +42,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                                   "limits.memory, pods, services and count/deployments.apps");
     }
 }
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "hard",
-     .type = MODEL_TYPE_QUANTITY,
-     .shape = MODEL_SHAPE_MAP,
-     .keep_zero = true,
-     .items_max = 256},
-    {.name = "scopes",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .values = scopes,
-     .items_max = 20,
-     .if_invalid = MODEL_CAUSES(MODEL_AT("scopes", INVALID, NULL))},
-    {.name = "scopeSelector", MODEL_OBJECT(schema_selector)},
-};
-static const struct model_schema_object schema_spec = {"ResourceQuotaSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_OPTIONAL_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"ResourceQuota", fields, MODEL_COUNT(fields),
-                                                  NULL};
 
 /* Shows usage and limits, such as "pods: 2/10, requests.cpu: 1/4". */
 static void fill(const json_t *object, bool limits, struct model_cell *cell)
@@ -130,6 +80,6 @@ const struct model_kind_info model_kind_resourcequota = {
     .short_name = "quota",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_resource_quota,
     MODEL_LIST(columns),
 };

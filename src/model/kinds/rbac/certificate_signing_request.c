@@ -8,34 +8,6 @@
 #include "model/units/timestamp.h"
 #include "validation/formats.h"
 
-/* Enough for a request with several hundred names. */
-#define REQUEST_BYTES_MAX (64 << 10)
-
-static const char *const usages[] = {"signing",
-                                     "digital signature",
-                                     "content commitment",
-                                     "key encipherment",
-                                     "key agreement",
-                                     "data encipherment",
-                                     "cert sign",
-                                     "crl sign",
-                                     "encipher only",
-                                     "decipher only",
-                                     "any",
-                                     "server auth",
-                                     "client auth",
-                                     "code signing",
-                                     "email protection",
-                                     "s/mime",
-                                     "ipsec end system",
-                                     "ipsec tunnel",
-                                     "ipsec user",
-                                     "timestamping",
-                                     "ocsp signing",
-                                     "microsoft sgc",
-                                     "netscape sgc",
-                                     NULL};
-
 /* Returns true for a name such as "example.com/signer". */
 static bool is_signer_name(const char *name)
 {
@@ -47,7 +19,8 @@ static bool is_signer_name(const char *name)
            model_format_fits(MODEL_FORMAT_SUBDOMAIN, slash + 1);
 }
 
-static void check_spec(struct model_checker *checker, json_t *spec, const struct model_path *path)
+void model_check_certificate_signing_request_spec(struct model_checker *checker, json_t *spec,
+                                                  const struct model_path *path)
 {
     const char *signer = field_text(spec, "signerName");
     buf_auto_t pem = BUF_INIT;
@@ -64,40 +37,6 @@ static void check_spec(struct model_checker *checker, json_t *spec, const struct
             checker, MODEL_PATH_KEY(path, "signerName"),
             "Shoal issues no certificates; use `shoal access create NAME` to create credentials");
 }
-
-static const struct model_schema_field spec[] = {
-    {.name = "request",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_BASE64,
-     .bytes_max = REQUEST_BYTES_MAX,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "signerName", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "expirationSeconds", .type = MODEL_TYPE_INT, .min = 600, .max = MODEL_SECONDS_MAX},
-    {.name = "usages",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .values = usages,
-     .items_max = MODEL_COUNT(usages),
-     .required = true},
-    /* The API server sets these to the identity of the user who creates the request. */
-    {.name = "username", .type = MODEL_TYPE_STRING},
-    {.name = "groups", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST},
-    {.name = "uid", .support = MODEL_SERVER},
-    {.name = "extra", .support = MODEL_SERVER},
-};
-
-static const struct model_schema_object schema_spec = {"CertificateSigningRequestSpec", spec,
-                                                       MODEL_COUNT(spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"CertificateSigningRequest", fields,
-                                                  MODEL_COUNT(fields), NULL};
 
 static void fill_duration(const json_t *object, struct model_cell *cell)
 {
@@ -136,7 +75,7 @@ const struct model_kind_info model_kind_certificatesigningrequest = {
     .short_name = "csr",
     .writable = true,
     .name_is_segment = true,
-    .schema = &schema,
+    .schema = &model_schema_certificate_signing_request,
     .selectable = selectable,
     MODEL_LIST(columns),
 };

@@ -1,18 +1,11 @@
 /* rbac.authorization.k8s.io/v1 ClusterRoleBinding: grants a role cluster-wide. */
 #include "rbac.h"
 
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_cluster_role_binding(struct model_checker *checker, json_t *object,
+                                      const struct model_path *path)
 {
     model_rbac_check_subjects(checker, object, path, false);
 }
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_RBAC_BINDING_FIELDS,
-};
-
-static const struct model_schema_object schema = {"ClusterRoleBinding", fields, MODEL_COUNT(fields),
-                                                  check};
 
 static const struct model_column columns[] = {MODEL_RBAC_BINDING_COLUMNS};
 
@@ -24,7 +17,7 @@ const struct model_kind_info model_kind_clusterrolebinding = {
     .singular = "clusterrolebinding",
     .writable = true,
     .name_is_segment = true,
-    .schema = &schema,
+    .schema = &model_schema_cluster_role_binding,
     .check_update = model_rbac_check_update,
     MODEL_LIST(columns),
 };

@@ -5,8 +5,6 @@
 
 #include "base/json_foreach.h"
 
-#define RULES_STRINGS_MAX 1000
-
 static void require(struct model_checker *checker, const json_t *object, const char *key,
                     const struct model_path *path, const char *example)
 {
@@ -15,7 +13,8 @@ static void require(struct model_checker *checker, const json_t *object, const c
                            "is required, for example %s", example);
 }
 
-static void check_rule(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_policy_rule(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
 {
     bool has_urls = json_array_size(json_object_get(object, "nonResourceURLs")) > 0;
     bool has_resources = json_array_size(json_object_get(object, "resources")) > 0;
@@ -34,39 +33,6 @@ static void check_rule(struct model_checker *checker, json_t *object, const stru
         require(checker, object, "resources", path, "[pods]");
     }
 }
-
-#define FIELD_STRINGS(name_)                                                                       \
-    {.name = (name_),                                                                              \
-     .type = MODEL_TYPE_STRING,                                                                    \
-     .shape = MODEL_SHAPE_LIST,                                                                    \
-     .items_max = RULES_STRINGS_MAX}
-
-static const struct model_schema_field policy_rule[] = {
-    FIELD_STRINGS("verbs"),         FIELD_STRINGS("apiGroups"),       FIELD_STRINGS("resources"),
-    FIELD_STRINGS("resourceNames"), FIELD_STRINGS("nonResourceURLs"),
-};
-
-const struct model_schema_object model_schema_policy_rule = {"PolicyRule", policy_rule,
-                                                             MODEL_COUNT(policy_rule), check_rule};
-
-static const char *const subject_kinds[] = {"ServiceAccount", "User", "Group", NULL};
-
-static const struct model_schema_field subject[] = {
-    {.name = "kind",
-     .type = MODEL_TYPE_STRING,
-     .values = subject_kinds,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(NOT_SUPPORTED))},
-    {.name = "apiGroup", .type = MODEL_TYPE_STRING},
-    {.name = "name", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "namespace",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_LABEL_NAME,
-     .if_invalid = MODEL_TOLERATED},
-};
-
-const struct model_schema_object model_schema_subject = {"Subject", subject, MODEL_COUNT(subject),
-                                                         NULL};
 
 static void check_subject(struct model_checker *checker, json_t *object,
                           const struct model_path *path, bool namespaced)
@@ -100,10 +66,8 @@ void model_rbac_check_subjects(struct model_checker *checker, json_t *object,
         check_subject(checker, json_array_get(subjects, i), MODEL_PATH_INDEX(at, i), namespaced);
 }
 
-static const char *const role_kinds[] = {"Role", "ClusterRole", NULL};
-
-static void check_role_ref(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_role_ref(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
 {
     const char *group = model_json_text(object, "apiGroup"),
                *kind = model_json_text(object, "kind");
@@ -115,19 +79,6 @@ static void check_role_ref(struct model_checker *checker, json_t *object,
         model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
                            "must be ClusterRole: a Role is namespaced");
 }
-
-static const struct model_schema_field role_ref[] = {
-    {.name = "apiGroup", .type = MODEL_TYPE_STRING, .default_value = MODEL_RBAC_GROUP},
-    {.name = "kind",
-     .type = MODEL_TYPE_STRING,
-     .values = role_kinds,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(NOT_SUPPORTED))},
-    {.name = "name", .type = MODEL_TYPE_STRING, .required = true},
-};
-
-const struct model_schema_object model_schema_role_ref = {"RoleRef", role_ref,
-                                                          MODEL_COUNT(role_ref), check_role_ref};
 
 void model_rbac_check_update(struct model_checker *checker, json_t *before, json_t *after)
 {

@@ -6,10 +6,6 @@
 
 #define MODEL_RBAC_GROUP "rbac.authorization.k8s.io"
 
-extern const struct model_schema_object model_schema_policy_rule;
-extern const struct model_schema_object model_schema_subject;
-extern const struct model_schema_object model_schema_role_ref;
-
 /* Validates and defaults a binding's subjects. A service account needs a namespace unless the
  * binding is namespaced. */
 void model_rbac_check_subjects(struct model_checker *checker, json_t *object,
@@ -26,16 +22,6 @@ void model_rbac_fill_accounts(const json_t *object, struct model_cell *cell);
 /* clang-format off */
 #define MODEL_RBAC_ROLE_COLUMNS                                                                     \
     {"Created At", "date", false, NULL, "metadata.creationTimestamp"}
-#define MODEL_RBAC_BINDING_FIELDS                                                                   \
-    {.name = "subjects",                                                                           \
-     .type = MODEL_TYPE_OBJECT,                                                                     \
-     .shape = MODEL_SHAPE_LIST,                                                                     \
-     .object = &model_schema_subject,                                                               \
-     .items_max = 1000},                                                                           \
-    {.name = "roleRef",                                                                            \
-     .type = MODEL_TYPE_OBJECT,                                                                     \
-     .object = &model_schema_role_ref,                                                              \
-     .required = true}
 #define MODEL_RBAC_BINDING_COLUMNS                                                                  \
     {"Role", "string", false, model_rbac_fill_role, NULL},                                          \
     MODEL_COLUMN_AGE,                                                                               \

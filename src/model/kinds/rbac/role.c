@@ -1,17 +1,6 @@
 /* rbac.authorization.k8s.io/v1 Role: permissions within one namespace. */
 #include "rbac.h"
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "rules",
-     .type = MODEL_TYPE_OBJECT,
-     .shape = MODEL_SHAPE_LIST,
-     .object = &model_schema_policy_rule,
-     .items_max = 1000},
-};
-
-static const struct model_schema_object schema = {"Role", fields, MODEL_COUNT(fields), NULL};
-
 static const struct model_column columns[] = {MODEL_RBAC_ROLE_COLUMNS};
 
 const struct model_kind_info model_kind_role = {
@@ -23,6 +12,6 @@ const struct model_kind_info model_kind_role = {
     .namespaced = true,
     .writable = true,
     .name_is_segment = true,
-    .schema = &schema,
+    .schema = &model_schema_role,
     MODEL_LIST(columns),
 };

@@ -2,18 +2,6 @@
 #include "base/pod_rules.h"
 #include "kinds/common.h"
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "secrets", MODEL_OBJECT_LIST(model_schema_object_reference), .merge_key = "name"},
-    {.name = "imagePullSecrets",
-     MODEL_OBJECT_LIST(model_schema_local_reference),
-     .items_max = POD_PULL_SECRETS_MAX},
-    {.name = "automountServiceAccountToken", .type = MODEL_TYPE_BOOL, .keep_zero = true},
-};
-
-static const struct model_schema_object schema = {"ServiceAccount", fields, MODEL_COUNT(fields),
-                                                  NULL};
-
 static void fill_secrets(const json_t *object, struct model_cell *cell)
 {
     buf_printf(&cell->text, "%zu", json_array_size(json_object_get(object, "secrets")));
@@ -34,6 +22,6 @@ const struct model_kind_info model_kind_serviceaccount = {
     .namespaced = true,
     .writable = true,
     .apply_priority = 1, /* Apply a ServiceAccount before its token Secret. */
-    .schema = &schema,
+    .schema = &model_schema_service_account,
     MODEL_LIST(columns),
 };

@@ -5,7 +5,8 @@
 #include "kinds/common.h"
 
 /* Checks the data size, and that no key is in both data and binaryData: keys become file names. */
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_config_map(struct model_checker *checker, json_t *object,
+                            const struct model_path *path)
 {
     buf_auto_t binary = BUF_INIT;
     size_t size_bytes = 0;
@@ -27,26 +28,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     static const char *const fixed[] = {"data", "binaryData", "immutable"};
     model_check_immutable(checker, before, after, fixed, MODEL_COUNT(fixed), "ConfigMap");
 }
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "data",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_MAP,
-     .key_format = MODEL_FORMAT_CONFIG_KEY,
-     .items_max = MODEL_DATA_KEYS_MAX,
-     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
-    {.name = "binaryData",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_MAP,
-     .key_format = MODEL_FORMAT_CONFIG_KEY,
-     .format = MODEL_FORMAT_BASE64,
-     .items_max = MODEL_DATA_KEYS_MAX,
-     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
-    {.name = "immutable", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
-};
-
-static const struct model_schema_object schema = {"ConfigMap", fields, MODEL_COUNT(fields), check};
 
 static void fill_data(const json_t *object, struct model_cell *cell)
 {
@@ -70,7 +51,7 @@ const struct model_kind_info model_kind_configmap = {
     .namespaced = true,
     .writable = true,
     .holds_data = true,
-    .schema = &schema,
+    .schema = &model_schema_config_map,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

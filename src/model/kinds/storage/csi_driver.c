@@ -5,14 +5,8 @@
 #include "base/json_text.h"
 #include "kinds/common.h"
 
-static const struct model_schema_field token_request[] = {
-    {.name = "audience", .type = MODEL_TYPE_STRING, .keep_zero = true, .default_value = "''"},
-    {.name = "expirationSeconds", .type = MODEL_TYPE_INT, .min = 600, .max = INT64_C(1) << 32},
-};
-static const struct model_schema_object schema_token_request = {"TokenRequest", token_request,
-                                                                MODEL_COUNT(token_request), NULL};
-
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_csi_driver_spec(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
 {
     const json_t *requests = json_object_get(object, "tokenRequests");
     const struct model_path *list = MODEL_PATH_KEY(path, "tokenRequests");
@@ -28,41 +22,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
         model_check_report(checker, MODEL_PATH_KEY(path, "serviceAccountTokenInSecrets"),
                            MODEL_REASON_INVALID, "requires tokenRequests");
 }
-
-static const char *const lifecycle_modes[] = {"Persistent", "Ephemeral", NULL};
-static const char *const group_policies[] = {"ReadWriteOnceWithFSType", "File", "None", NULL};
-
-#define DRIVER_FLAG(name_, default_)                                                               \
-    {.name = (name_), .type = MODEL_TYPE_BOOL, .keep_zero = true, .default_value = (default_)}
-static const struct model_schema_field model_fields[] = {
-    DRIVER_FLAG("attachRequired", "true"),
-    DRIVER_FLAG("podInfoOnMount", "false"),
-    {.name = "volumeLifecycleModes",
-     MODEL_ONE_OF(lifecycle_modes),
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = 2,
-     .merge_key = "",
-     .if_invalid = MODEL_CAUSES(MODEL_AT("volumeLifecycleModes", NOT_SUPPORTED, NULL))},
-    DRIVER_FLAG("storageCapacity", "false"),
-    {.name = "fsGroupPolicy",
-     MODEL_ONE_OF(group_policies),
-     .default_value = "ReadWriteOnceWithFSType"},
-    {.name = "tokenRequests", MODEL_OBJECT_LIST(schema_token_request), .items_max = 16},
-    DRIVER_FLAG("requiresRepublish", "false"),
-    DRIVER_FLAG("seLinuxMount", "false"),
-    {.name = "nodeAllocatableUpdatePeriodSeconds",
-     .type = MODEL_TYPE_INT,
-     MODEL_IGNORE("a node reads the driver's volume limit when the driver registers")},
-    {.name = "serviceAccountTokenInSecrets", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
-};
-static const struct model_schema_object schema_spec = {"CSIDriverSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_OPTIONAL_SPEC(schema_spec),
-};
-static const struct model_schema_object schema = {"CSIDriver", fields, MODEL_COUNT(fields), NULL};
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
@@ -108,6 +67,6 @@ const struct model_kind_info model_kind_csidriver = {
     .apply_priority = 1, /* Apply a CSIDriver before the pods that use its volumes. */
     .affects_placement = true,
     .check_update = check_update,
-    .schema = &schema,
+    .schema = &model_schema_csi_driver,
     MODEL_LIST(columns),
 };

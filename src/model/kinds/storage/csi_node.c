@@ -2,27 +2,8 @@
 #include "base/json_foreach.h"
 #include "kinds/common.h"
 
-static const struct model_schema_field resources[] = {
-    {.name = "count", .type = MODEL_TYPE_INT, .keep_zero = true, .max = INT32_MAX},
-};
-static const struct model_schema_object schema_resources = {"VolumeNodeResources", resources,
-                                                            MODEL_COUNT(resources), NULL};
-
-static const struct model_schema_field driver[] = {
-    MODEL_FIELD_DRIVER("name"),
-    {.name = "nodeID", .type = MODEL_TYPE_STRING, .required = true, .bytes_max = 256},
-    {.name = "topologyKeys",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .format = MODEL_FORMAT_QUALIFIED,
-     .items_max = 16,
-     .if_invalid = MODEL_CAUSES(MODEL_AT("", INVALID, NULL))},
-    {.name = "allocatable", MODEL_OBJECT(schema_resources)},
-};
-static const struct model_schema_object schema_driver = {"CSINodeDriver", driver,
-                                                         MODEL_COUNT(driver), NULL};
-
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_csi_node_spec(struct model_checker *checker, json_t *object,
+                               const struct model_path *path)
 {
     const json_t *drivers = json_object_get(object, "drivers");
     const struct model_path *list = MODEL_PATH_KEY(path, "drivers");
@@ -33,18 +14,6 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                                MODEL_REASON_DUPLICATE, "is listed more than once");
     }
 }
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "drivers", MODEL_OBJECT_LIST(schema_driver), .items_max = 64, .merge_key = "name"},
-};
-static const struct model_schema_object schema_spec = {"CSINodeSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_OPTIONAL_SPEC(schema_spec),
-};
-static const struct model_schema_object schema = {"CSINode", fields, MODEL_COUNT(fields), NULL};
 
 /* An attacher looks up the node's ID when it detaches a volume. */
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
@@ -78,6 +47,6 @@ const struct model_kind_info model_kind_csinode = {
     .writable = true,
     .affects_placement = true,
     .check_update = check_update,
-    .schema = &schema,
+    .schema = &model_schema_csi_node,
     MODEL_LIST(columns),
 };

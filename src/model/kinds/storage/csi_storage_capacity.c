@@ -2,20 +2,6 @@
  */
 #include "kinds/common.h"
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "nodeTopology", MODEL_OBJECT(model_schema_label_selector), .keep_zero = true},
-    {.name = "storageClassName",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "capacity", .type = MODEL_TYPE_QUANTITY, .keep_zero = true},
-    {.name = "maximumVolumeSize", .type = MODEL_TYPE_QUANTITY, .keep_zero = true},
-};
-static const struct model_schema_object schema = {"CSIStorageCapacity", fields, MODEL_COUNT(fields),
-                                                  NULL};
-
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char why[] = "create another object";
@@ -37,6 +23,6 @@ const struct model_kind_info model_kind_csistoragecapacity = {
     .writable = true,
     .affects_placement = true,
     .check_update = check_update,
-    .schema = &schema,
+    .schema = &model_schema_csi_storage_capacity,
     MODEL_LIST(columns),
 };

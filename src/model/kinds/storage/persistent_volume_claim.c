@@ -30,15 +30,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                            "the storage request cannot be decreased");
 }
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(model_schema_claim_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"PersistentVolumeClaim", fields,
-                                                  MODEL_COUNT(fields), model_check_claim};
-
 static void fill_status(const json_t *object, struct model_cell *cell)
 {
     buf_append_text(&cell->text, field_at(object, "metadata.deletionTimestamp") != NULL
@@ -73,7 +64,7 @@ const struct model_kind_info model_kind_persistentvolumeclaim = {
     .writable = true,
     .affects_placement = true,
     .owns_volume_data = true,
-    .schema = &schema,
+    .schema = &model_schema_persistent_volume_claim,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

@@ -100,7 +100,8 @@ static size_t normalize_data(json_t *object)
     return size_bytes;
 }
 
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_secret(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
 {
     model_check_data_size(checker, normalize_data(object), path);
     check_type(checker, object, path);
@@ -116,27 +117,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                            "field is immutable (currently %.*s); delete the Secret first",
                            MODEL_SHOWN_CHARS_MAX, was);
 }
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "data",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_MAP,
-     .key_format = MODEL_FORMAT_CONFIG_KEY,
-     .format = MODEL_FORMAT_BASE64,
-     .items_max = MODEL_DATA_KEYS_MAX,
-     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
-    {.name = "type", .type = MODEL_TYPE_STRING, .default_value = "Opaque"},
-    {.name = "stringData",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_MAP,
-     .key_format = MODEL_FORMAT_CONFIG_KEY,
-     .items_max = MODEL_DATA_KEYS_MAX,
-     .bytes_max = MODEL_DATA_OBJECT_BYTES_MAX},
-    {.name = "immutable", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
-};
-
-static const struct model_schema_object schema = {"Secret", fields, MODEL_COUNT(fields), check};
 
 static void fill_type(const json_t *object, struct model_cell *cell)
 {
@@ -167,7 +147,7 @@ const struct model_kind_info model_kind_secret = {
     .writable = true,
     .sealed = true,
     .holds_data = true,
-    .schema = &schema,
+    .schema = &model_schema_secret,
     .check_update = check_update,
     .selectable = selectable,
     MODEL_LIST(columns),

@@ -4,13 +4,11 @@
 #include "model/object/storage_class.h"
 #include "kinds/common.h"
 
-static const char *const policies[] = {"Delete", "Retain", NULL};
-static const char *const binding_modes[] = {"WaitForFirstConsumer", "Immediate", NULL};
-
 #define REASON_LOCAL_DISK                                                                          \
     "the provisioner is not a CSI driver, so volumes are directories on a node"
 
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_storage_class(struct model_checker *checker, json_t *object,
+                               const struct model_path *path)
 {
     model_check_ratcheted_format(checker, object, "provisioner", MODEL_FORMAT_ANNOTATION, path);
     const json_t *parameters = json_object_get(object, "parameters");
@@ -29,53 +27,13 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
                          REASON_LOCAL_DISK);
 }
 
-static const struct model_schema_field topology_label[] = {
-    {.name = "key",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_QUALIFIED,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "values",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = 100,
-     .required = true},
-};
-static const struct model_schema_object schema_topology_label = {
-    "TopologySelectorLabelRequirement", topology_label, MODEL_COUNT(topology_label), NULL};
-
-static void check_topology(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_topology_selector_term(struct model_checker *checker, json_t *object,
+                                        const struct model_path *path)
 {
     if (json_object_get(object, "matchLabelExpressions") == NULL)
         model_check_ratcheted(checker, MODEL_PATH_KEY(path, "matchLabelExpressions"),
                               MODEL_REASON_REQUIRED, "is required");
 }
-
-static const struct model_schema_field topology[] = {
-    {.name = "matchLabelExpressions",
-     MODEL_OBJECT(schema_topology_label),
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = 16},
-};
-static const struct model_schema_object schema_topology = {"TopologySelectorTerm", topology,
-                                                           MODEL_COUNT(topology), check_topology};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "provisioner", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "parameters", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP},
-    {.name = "reclaimPolicy", MODEL_ONE_OF(policies), .default_value = "Delete"},
-    {.name = "mountOptions", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST},
-    {.name = "allowVolumeExpansion", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
-    {.name = "volumeBindingMode", MODEL_ONE_OF(binding_modes), .default_value = "Immediate"},
-    {.name = "allowedTopologies",
-     MODEL_OBJECT(schema_topology),
-     .shape = MODEL_SHAPE_LIST,
-     .items_max = 16},
-};
-static const struct model_schema_object schema = {"StorageClass", fields, MODEL_COUNT(fields),
-                                                  check};
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
@@ -110,7 +68,7 @@ const struct model_kind_info model_kind_storageclass = {
     .apply_priority =
         1, /* Apply a class before its PVCs, which would otherwise get a local disk. */
     .affects_placement = true,
-    .schema = &schema,
+    .schema = &model_schema_storage_class,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

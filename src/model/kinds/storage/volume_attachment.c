@@ -1,46 +1,6 @@
 /* storage.k8s.io/v1 VolumeAttachment: asks a CSI driver's attacher to attach a volume to a node. */
 #include "kinds/common.h"
 
-static const struct model_schema_field source[] = {
-    {.name = "persistentVolumeName",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AT("", REQUIRED, NULL))},
-    {.name = "inlineVolumeSpec",
-     .support = MODEL_REJECTED,
-     .reason = "in-tree volumes are not migrated to CSI; name a PersistentVolume"},
-};
-static const struct model_schema_object schema_source = {"VolumeAttachmentSource", source,
-                                                         MODEL_COUNT(source), NULL};
-
-static const struct model_schema_field model_fields[] = {
-    {.name = "attacher",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID), MODEL_AS(REQUIRED))},
-    {.name = "source",
-     MODEL_OBJECT(schema_source),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED))},
-    {.name = "nodeName",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
-};
-static const struct model_schema_object schema_spec = {"VolumeAttachmentSpec", model_fields,
-                                                       MODEL_COUNT(model_fields), NULL};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_object schema = {"VolumeAttachment", fields, MODEL_COUNT(fields),
-                                                  NULL};
-
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     model_check_fixed(checker, before, after, "spec", MODEL_REASON_INVALID,
@@ -63,6 +23,6 @@ const struct model_kind_info model_kind_volumeattachment = {
     .singular = "volumeattachment",
     .writable = true,
     .check_update = check_update,
-    .schema = &schema,
+    .schema = &model_schema_volume_attachment,
     MODEL_LIST(columns),
 };

@@ -2,18 +2,6 @@
  * provisioned. Only the driver's sidecars read it. */
 #include "kinds/common.h"
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "driverName",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_SUBDOMAIN,
-     .required = true,
-     .bytes_max = 63},
-    {.name = "parameters", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_MAP, .required = true},
-};
-static const struct model_schema_object schema = {"VolumeAttributesClass", fields,
-                                                  MODEL_COUNT(fields), NULL};
-
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char why[] = "create another class, and name it in the PVC";
@@ -35,6 +23,6 @@ const struct model_kind_info model_kind_volumeattributesclass = {
     .short_name = "vac",
     .writable = true,
     .check_update = check_update,
-    .schema = &schema,
+    .schema = &model_schema_volume_attributes_class,
     MODEL_LIST(columns),
 };

@@ -3,25 +3,13 @@
  * controllers may store their own revisions, whose data Shoal never reads. */
 #include "kinds/common.h"
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    {.name = "data", .type = MODEL_TYPE_ANY, .required = true, .keep_zero = true, .atomic = true},
-    {.name = "revision",
-     .type = MODEL_TYPE_INT,
-     .max = INT64_MAX,
-     .default_value = "0",
-     .keep_zero = true},
-};
-
-static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_controller_revision(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path)
 {
     if (!json_is_object(json_object_get(object, "data")))
         model_check_report(checker, MODEL_PATH_KEY(path, "data"), MODEL_REASON_INVALID,
                            "must be a map");
 }
-
-static const struct model_schema_object schema = {"ControllerRevision", fields, MODEL_COUNT(fields),
-                                                  check};
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
@@ -54,7 +42,7 @@ const struct model_kind_info model_kind_controllerrevision = {
     .singular = "controllerrevision",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_controller_revision,
     .check_update = check_update,
     .revision_label = "controller-revision-hash",
     .shares_revisions = true,

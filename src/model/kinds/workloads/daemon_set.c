@@ -49,14 +49,15 @@ static void check_surge(struct model_checker *checker, const json_t *object,
             "on the same node");
 }
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_daemon_set_spec(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
 {
     model_check_long_running(checker, object, path, "DaemonSet");
     check_surge(checker, object, path);
 }
 
-static void check_strategy(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_daemon_set_update_strategy(struct model_checker *checker, json_t *object,
+                                            const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
     (void)checker, (void)path;
@@ -67,8 +68,8 @@ static void check_strategy(struct model_checker *checker, json_t *object,
 }
 
 /* As in Kubernetes, exactly one of maxUnavailable and maxSurge must be nonzero. */
-static void check_rolling_update(struct model_checker *checker, json_t *object,
-                                 const struct model_path *path)
+void model_check_rolling_update_daemon_set(struct model_checker *checker, json_t *object,
+                                           const struct model_path *path)
 {
     static const char *const names[] = {"maxUnavailable", "maxSurge"};
     long amounts[2];
@@ -141,56 +142,6 @@ static void individualize(const json_t *object, const struct model_pod_identity 
                                              "Exists", "effect", automatic[i].effect)));
 }
 
-/* ---- Schema */
-
-static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
-
-static const struct model_schema_field rolling_update[] = {
-    {.name = "maxUnavailable",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PERCENT,
-     .keep_zero = true,
-     .default_value = "1",
-     .is_checked_further = true},
-    {.name = "maxSurge",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PERCENT,
-     .default_value = "0"},
-};
-
-static const struct model_schema_object schema_rolling_update = {
-    "RollingUpdateDaemonSet", rolling_update, MODEL_COUNT(rolling_update), check_rolling_update};
-
-static const struct model_schema_field strategy[] = {
-    {.name = "type",
-     MODEL_ONE_OF(strategy_types),
-     .default_value = "RollingUpdate",
-     .if_invalid = MODEL_CAUSES(MODEL_AT("", NOT_SUPPORTED, NULL))},
-    {.name = "rollingUpdate", MODEL_OBJECT(schema_rolling_update)},
-};
-
-static const struct model_schema_object schema_strategy = {"DaemonSetUpdateStrategy", strategy,
-                                                           MODEL_COUNT(strategy), check_strategy};
-
-static const struct model_schema_field daemonset_spec[] = {
-    MODEL_FIELD_SELECTOR_WITH(MODEL_CAUSES(MODEL_CAUSE_UNSELECTED)),
-    MODEL_FIELD_TEMPLATE,
-    {.name = "updateStrategy", MODEL_OBJECT(schema_strategy), .default_value = "{}"},
-    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .max = MODEL_SECONDS_MAX},
-    MODEL_FIELD_HISTORY_LIMIT,
-};
-
-static const struct model_schema_object schema_daemonset_spec = {
-    "DaemonSetSpec", daemonset_spec, MODEL_COUNT(daemonset_spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_daemonset_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"DaemonSet", fields, MODEL_COUNT(fields), NULL};
-
 /* ---- Columns */
 
 static void fill_selector(const json_t *object, struct model_cell *cell)
@@ -240,7 +191,7 @@ const struct model_kind_info model_kind_daemonset = {
     .pod_keys = pod_keys,
     .decode = decode,
     .individualize = individualize,
-    .schema = &schema,
+    .schema = &model_schema_daemon_set,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

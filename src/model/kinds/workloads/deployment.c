@@ -8,7 +8,8 @@
 
 /* ---- cross-field validation */
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_deployment_spec(struct model_checker *checker, json_t *object,
+                                 const struct model_path *path)
 {
     model_check_long_running(checker, object, path, "Deployment");
     json_int_t deadline = json_integer_value(json_object_get(object, "progressDeadlineSeconds"));
@@ -20,8 +21,8 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
 }
 
 /* Drops the revision annotation. The API computes it on each read, so it is not stored. */
-static void check_deployment(struct model_checker *checker, json_t *object,
-                             const struct model_path *path)
+void model_check_deployment(struct model_checker *checker, json_t *object,
+                            const struct model_path *path)
 {
     json_t *metadata = json_object_get(object, "metadata");
     json_t *annotations = json_object_get(metadata, "annotations");
@@ -31,8 +32,8 @@ static void check_deployment(struct model_checker *checker, json_t *object,
         (void)json_object_del(metadata, "annotations");
 }
 
-static void check_strategy(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_deployment_strategy(struct model_checker *checker, json_t *object,
+                                     const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
     bool recreate = type != NULL && strcmp(type, "Recreate") == 0;
@@ -53,8 +54,8 @@ static bool is_zero(const json_t *share)
                         : json_is_integer(share) && json_integer_value(share) == 0;
 }
 
-static void check_rolling_update(struct model_checker *checker, json_t *object,
-                                 const struct model_path *path)
+void model_check_rolling_update_deployment(struct model_checker *checker, json_t *object,
+                                           const struct model_path *path)
 {
     const json_t *unavailable = json_object_get(object, "maxUnavailable");
     const char *text = json_string_value(unavailable);
@@ -89,64 +90,6 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
     workload->selector = model_decode_selector(decoder, spec, "selector");
 }
 
-/* ---- Schema */
-
-static const char *const strategy_types[] = {"RollingUpdate", "Recreate", NULL};
-
-static const struct model_schema_field rolling_update[] = {
-    {.name = "maxUnavailable",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PERCENT,
-     .keep_zero = true,
-     .default_value = "25%"},
-    {.name = "maxSurge",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PERCENT,
-     .keep_zero = true,
-     .default_value = "25%"},
-};
-
-static const struct model_schema_object schema_rolling_update = {
-    "RollingUpdateDeployment", rolling_update, MODEL_COUNT(rolling_update), check_rolling_update};
-
-static const struct model_schema_field strategy[] = {
-    {.name = "type",
-     MODEL_ONE_OF(strategy_types),
-     .default_value = "RollingUpdate",
-     .if_invalid = MODEL_CAUSES(MODEL_AT("", NOT_SUPPORTED, NULL))},
-    {.name = "rollingUpdate", MODEL_OBJECT(schema_rolling_update)},
-};
-
-static const struct model_schema_object schema_strategy = {"DeploymentStrategy", strategy,
-                                                           MODEL_COUNT(strategy), check_strategy};
-
-static const struct model_schema_field deployment_spec[] = {
-    MODEL_FIELD_REPLICAS,
-    MODEL_FIELD_SELECTOR,
-    MODEL_FIELD_TEMPLATE,
-    {.name = "strategy", MODEL_OBJECT(schema_strategy), .retain_keys = true, .default_value = "{}"},
-    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .max = MODEL_SECONDS_MAX},
-    MODEL_FIELD_HISTORY_LIMIT,
-    {.name = "paused", .type = MODEL_TYPE_BOOL},
-    {.name = "progressDeadlineSeconds",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_SECONDS_MAX,
-     .default_value = "600"},
-};
-
-static const struct model_schema_object schema_deployment_spec = {
-    "DeploymentSpec", deployment_spec, MODEL_COUNT(deployment_spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_deployment_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"Deployment", fields, MODEL_COUNT(fields),
-                                                  check_deployment};
-
 /* ---- Columns */
 
 static const struct model_column columns[] = {
@@ -175,7 +118,7 @@ const struct model_kind_info model_kind_deployment = {
     .revisions = &model_kind_replicaset,
     .pod_keys = pod_keys,
     .decode = decode,
-    .schema = &schema,
+    .schema = &model_schema_deployment,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

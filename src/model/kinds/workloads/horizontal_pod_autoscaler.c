@@ -16,8 +16,8 @@
 
 /* ---- cross-field validation */
 
-static void check_target_kind(struct model_checker *checker, json_t *object,
-                              const struct model_path *path)
+void model_check_cross_version_object_reference(struct model_checker *checker, json_t *object,
+                                                const struct model_path *path)
 {
     const char *version = model_json_text(object, "apiVersion");
     const char *kind = model_json_text(object, "kind");
@@ -41,7 +41,8 @@ static void check_target_kind(struct model_checker *checker, json_t *object,
                            NOT_SCALABLE);
 }
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_horizontal_pod_autoscaler_spec(struct model_checker *checker, json_t *object,
+                                                const struct model_path *path)
 {
     json_int_t least = json_integer_value(json_object_get(object, "minReplicas"));
     json_int_t most = json_integer_value(json_object_get(object, "maxReplicas"));
@@ -71,8 +72,8 @@ static const char *const metric_types[] = {"Resource",          "Object", "Pods"
 static const char *const metric_sources[] = {"resource", "object", "pods", "external",
                                              "containerResource"};
 
-static void check_metric(struct model_checker *checker, json_t *object,
-                         const struct model_path *path)
+void model_check_metric_spec(struct model_checker *checker, json_t *object,
+                             const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
     if (!model_check_has_no_errors(checker) || type == NULL)
@@ -87,7 +88,8 @@ static void check_metric(struct model_checker *checker, json_t *object,
     }
 }
 
-static void check_pods(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_pods_metric_source(struct model_checker *checker, json_t *object,
+                                    const struct model_path *path)
 {
     if (model_check_has_no_errors(checker) && field_at(object, "target.averageValue") == NULL)
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "target"), "averageValue"),
@@ -111,8 +113,8 @@ static void check_amount(struct model_checker *checker, const json_t *object,
                            "is not allowed when type is %s", type);
 }
 
-static void check_value_target(struct model_checker *checker, json_t *object,
-                               const struct model_path *path)
+void model_check_value_target(struct model_checker *checker, json_t *object,
+                              const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
     if (!model_check_has_no_errors(checker) || type == NULL)
@@ -123,8 +125,8 @@ static void check_value_target(struct model_checker *checker, json_t *object,
         check_amount(checker, object, path, "averageValue", "value");
 }
 
-static void check_target(struct model_checker *checker, json_t *object,
-                         const struct model_path *path)
+void model_check_metric_target(struct model_checker *checker, json_t *object,
+                               const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
     if (!model_check_has_no_errors(checker) || type == NULL)
@@ -136,8 +138,8 @@ static void check_target(struct model_checker *checker, json_t *object,
 }
 
 /* Rejects an empty list of policies, as Kubernetes does. A missing list means the defaults. */
-static void check_rules(struct model_checker *checker, json_t *object,
-                        const struct model_path *path)
+void model_check_hpa_scaling_rules(struct model_checker *checker, json_t *object,
+                                   const struct model_path *path)
 {
     const json_t *given = model_check_raw_field(checker, "policies");
     (void)object;
@@ -234,185 +236,14 @@ static void from_current(json_t *object)
 
 /* ---- Schema */
 
-static const char *const value_target_types[] = {"Value", "AverageValue", NULL};
-static const char *const resources[] = {"cpu", "memory", NULL};
-static const char *const target_types[] = {"Utilization", "AverageValue", NULL};
-static const char *const policy_types[] = {"Pods", "Percent", NULL};
-static const char *const choices[] = {"Max", "Min", "Disabled", NULL};
-
-static const struct model_schema_field reference[] = {
-    {.name = "kind", .type = MODEL_TYPE_STRING, .required = true},
-    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, .required = true},
-    {.name = "apiVersion", .type = MODEL_TYPE_STRING},
-};
-static const struct model_schema_object schema_reference = {
-    "CrossVersionObjectReference", reference, MODEL_COUNT(reference), check_target_kind};
-
-#define TARGET_TYPES "must be Utilization or AverageValue"
-
-static const struct model_schema_field target[] = {
-    {.name = "type",
-     MODEL_ONE_OF(target_types),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED), MODEL_AT("type", INVALID, TARGET_TYPES)),
-     .if_invalid = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "value",
-     .type = MODEL_TYPE_QUANTITY,
-     MODEL_REJECT("resource metrics are averaged per pod; use averageValue")},
-    {.name = "averageValue", .type = MODEL_TYPE_QUANTITY, .milli = true},
-    {.name = "averageUtilization", .type = MODEL_TYPE_INT, .min = 1, .max = 1000000},
-};
-static const struct model_schema_object schema_target = {"MetricTarget", target,
-                                                         MODEL_COUNT(target), check_target};
-
-/* A ContainerResourceMetricSource is a ResourceMetricSource with the last field. */
-static const struct model_schema_field resource[] = {
-    {.name = "name", MODEL_ONE_OF(resources), .required = true, .if_invalid = MODEL_TOLERATED},
-    {.name = "target",
-     MODEL_OBJECT(schema_target),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AT("target.type", REQUIRED, NULL),
-                                MODEL_AT("target.type", INVALID, TARGET_TYPES),
-                                MODEL_AT("target.averageUtilization", REQUIRED, NULL))},
-    {.name = "container",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_LABEL_NAME,
-     .required = true},
-};
-static const struct model_schema_object schema_resource = {"ResourceMetricSource", resource,
-                                                           MODEL_COUNT(resource) - 1, NULL};
-
-static void check_container_resource(struct model_checker *checker, json_t *object,
-                                     const struct model_path *path)
+void model_check_container_resource_metric_source(struct model_checker *checker, json_t *object,
+                                                  const struct model_path *path)
 {
     const char *name = field_text(object, "name");
     if (name[0] != '\0' && !model_format_fits(MODEL_FORMAT_RESOURCE, name))
         model_check_report(checker, MODEL_PATH_KEY(path, "name"), MODEL_REASON_INVALID,
                            "must be the name of a container's resource");
 }
-
-static const struct model_schema_object schema_container_resource = {
-    "ContainerResourceMetricSource", resource, MODEL_COUNT(resource), check_container_resource};
-
-static const struct model_schema_object schema_described = {
-    "CrossVersionObjectReference", reference, MODEL_COUNT(reference), NULL};
-
-static const struct model_schema_field value_target[] = {
-    {.name = "type", MODEL_ONE_OF(value_target_types), .required = true},
-    {.name = "value", .type = MODEL_TYPE_QUANTITY, .milli = true},
-    {.name = "averageValue", .type = MODEL_TYPE_QUANTITY, .milli = true},
-    {.name = "averageUtilization",
-     MODEL_REJECT("only a resource has a utilization; use averageValue")},
-};
-static const struct model_schema_object schema_value_target = {
-    "MetricTarget", value_target, MODEL_COUNT(value_target), check_value_target};
-
-static const struct model_schema_field identifier[] = {
-    {.name = "name",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_PATH_SEGMENT,
-     .required = true},
-    {.name = "selector", MODEL_OBJECT(model_schema_label_selector)},
-};
-static const struct model_schema_object schema_identifier = {"MetricIdentifier", identifier,
-                                                             MODEL_COUNT(identifier), NULL};
-
-static const struct model_schema_field object_source[] = {
-    {.name = "describedObject", MODEL_OBJECT(schema_described), .required = true},
-    {.name = "target", MODEL_OBJECT(schema_value_target), .required = true},
-    {.name = "metric", MODEL_OBJECT(schema_identifier), .required = true},
-};
-static const struct model_schema_object schema_object_source = {"ObjectMetricSource", object_source,
-                                                                MODEL_COUNT(object_source), NULL};
-
-static const struct model_schema_field adapted[] = {
-    {.name = "metric", MODEL_OBJECT(schema_identifier), .required = true},
-    {.name = "target", MODEL_OBJECT(schema_value_target), .required = true},
-};
-static const struct model_schema_object schema_pods = {"PodsMetricSource", adapted,
-                                                       MODEL_COUNT(adapted), check_pods};
-static const struct model_schema_object schema_external = {"ExternalMetricSource", adapted,
-                                                           MODEL_COUNT(adapted), NULL};
-
-static const struct model_schema_field metric[] = {
-    {.name = "type",
-     MODEL_ONE_OF(metric_types),
-     .required = true,
-     .if_missing =
-         MODEL_CAUSES(MODEL_AS(REQUIRED),
-                      MODEL_AT("type", NOT_SUPPORTED,
-                               "must be Resource, ContainerResource, Object, Pods or External"))},
-    {.name = "object", MODEL_OBJECT(schema_object_source)},
-    {.name = "pods", MODEL_OBJECT(schema_pods)},
-    {.name = "resource", MODEL_OBJECT(schema_resource)},
-    {.name = "external", MODEL_OBJECT(schema_external)},
-    {.name = "containerResource", MODEL_OBJECT(schema_container_resource)},
-};
-static const struct model_schema_object schema_metric = {"MetricSpec", metric, MODEL_COUNT(metric),
-                                                         check_metric};
-
-static const struct model_schema_field policy[] = {
-    {.name = "type",
-     MODEL_ONE_OF(policy_types),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(NOT_SUPPORTED))},
-    {.name = "value", .type = MODEL_TYPE_INT, .min = 1, .max = MODEL_SECONDS_MAX, .required = true},
-    {.name = "periodSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = 1800, .required = true},
-};
-static const struct model_schema_object schema_policy = {"HPAScalingPolicy", policy,
-                                                         MODEL_COUNT(policy), NULL};
-
-static const struct model_schema_field rules[] = {
-    {.name = "selectPolicy", MODEL_ONE_OF(choices), .default_value = "Max"},
-    {.name = "policies", MODEL_OBJECT_LIST(schema_policy), .items_max = 8},
-    {.name = "stabilizationWindowSeconds", .type = MODEL_TYPE_INT, .keep_zero = true, .max = 3600},
-    {.name = "tolerance", .type = MODEL_TYPE_QUANTITY, .milli = true},
-};
-static const struct model_schema_object schema_rules = {"HPAScalingRules", rules,
-                                                        MODEL_COUNT(rules), check_rules};
-
-static const struct model_schema_field behavior[] = {
-    {.name = "scaleUp", MODEL_OBJECT(schema_rules)},
-    {.name = "scaleDown", MODEL_OBJECT(schema_rules)},
-};
-static const struct model_schema_object schema_behavior = {"HorizontalPodAutoscalerBehavior",
-                                                           behavior, MODEL_COUNT(behavior), NULL};
-
-static const struct model_schema_field autoscaler_spec[] = {
-    {.name = "scaleTargetRef",
-     MODEL_OBJECT(schema_reference),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AT("scaleTargetRef.apiVersion", INVALID, NULL),
-                                MODEL_AT("scaleTargetRef.kind", REQUIRED, NULL),
-                                MODEL_AT("scaleTargetRef.name", REQUIRED, NULL))},
-    {.name = "minReplicas",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_REPLICAS_MAX,
-     .default_value = "1"},
-    {.name = "maxReplicas",
-     .type = MODEL_TYPE_INT,
-     .min = 1,
-     .max = MODEL_REPLICAS_MAX,
-     .required = true},
-    {.name = "metrics",
-     MODEL_OBJECT_LIST(schema_metric),
-     .items_max = 8,
-     .default_value = "[{\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\",\"target\":{\"type\":"
-                      "\"Utilization\",\"averageUtilization\":80}}}]"},
-    {.name = "behavior", MODEL_OBJECT(schema_behavior), .keep_explicit = true},
-};
-static const struct model_schema_object schema_spec = {
-    "HorizontalPodAutoscalerSpec", autoscaler_spec, MODEL_COUNT(autoscaler_spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"HorizontalPodAutoscaler", fields,
-                                                  MODEL_COUNT(fields), NULL};
 
 /* ---- Legacy version */
 
@@ -479,6 +310,6 @@ const struct model_kind_info model_kind_horizontalpodautoscaler = {
     .writable = true,
     .legacy_version = &legacy_version,
     .autoscales = true,
-    .schema = &schema,
+    .schema = &model_schema_horizontal_pod_autoscaler,
     MODEL_LIST(columns),
 };

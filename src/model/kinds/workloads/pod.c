@@ -133,15 +133,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
         report_difference(checker, was, is, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
 }
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(model_schema_pod_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"Pod", fields, MODEL_COUNT(fields),
-                                                  model_check_pod};
-
 static void fill_ready(const json_t *pod, struct model_cell *cell)
 {
     struct pod_state state;
@@ -215,7 +206,7 @@ const struct model_kind_info model_kind_pod = {
     .writable = true,
     .standalone = true,
     .pod_keys = pod_keys,
-    .schema = &schema,
+    .schema = &model_schema_pod,
     .check_update = check_update,
     .selectable = selectable,
     MODEL_LIST(columns),

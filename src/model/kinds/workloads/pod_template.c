@@ -3,13 +3,6 @@
 
 #include "base/json_list.h"
 
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_TEMPLATE,
-};
-
-static const struct model_schema_object schema = {"PodTemplate", fields, MODEL_COUNT(fields), NULL};
-
 static void fill_containers(const json_t *object, struct model_cell *cell)
 {
     json_list_join(field_at(object, "template.spec.containers"), "name", ",", &cell->text);
@@ -39,6 +32,6 @@ const struct model_kind_info model_kind_podtemplate = {
     .singular = "podtemplate",
     .namespaced = true,
     .writable = true,
-    .schema = &schema,
+    .schema = &model_schema_pod_template,
     MODEL_LIST(columns),
 };

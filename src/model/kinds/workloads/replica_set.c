@@ -24,7 +24,8 @@ static void check_pods(struct model_checker *checker, const json_t *object,
                            MODEL_REASON_FORBIDDEN, "is not allowed for long-running pods");
 }
 
-static void check_set(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_replica_set_spec(struct model_checker *checker, json_t *object,
+                                  const struct model_path *path)
 {
     if (json_object_get(object, "selector") != NULL &&
         json_object_get(object, "template") != NULL && model_check_has_no_errors(checker))
@@ -33,8 +34,8 @@ static void check_set(struct model_checker *checker, json_t *object, const struc
 }
 
 /* A ReplicationController's selector is a plain map that defaults to the template's labels. */
-static void check_controller(struct model_checker *checker, json_t *object,
-                             const struct model_path *path)
+void model_check_replication_controller_spec(struct model_checker *checker, json_t *object,
+                                             const struct model_path *path)
 {
     json_t *labels = field_at(object, "template.metadata.labels");
     if (labels == NULL && json_object_get(object, "selector") == NULL)
@@ -57,8 +58,8 @@ static void check_controller(struct model_checker *checker, json_t *object,
 }
 
 /* A ReplicationController without labels gets those of its template. */
-static void default_labels(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_replication_controller(struct model_checker *checker, json_t *object,
+                                        const struct model_path *path)
 {
     json_t *metadata = json_object_get(object, "metadata");
     const json_t *labels = field_at(object, "spec.template.metadata.labels");
@@ -101,58 +102,7 @@ static void decode_controller(struct model_decoder *decoder, const json_t *spec,
 }
 
 /* clang-format off */
-#define FIELD_REPLICAS                                                                             \
-    {.name = "replicas", .type = MODEL_TYPE_INT, .keep_zero = true, .min = 0,          \
-     .max = MODEL_REPLICAS_MAX, .default_value = "1"}
-#define FIELD_READY                                                                                \
-    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .min = 0,                      \
-     .max = MODEL_SECONDS_MAX}
 /* clang-format on */
-
-static const struct model_schema_field set_spec[] = {
-    FIELD_REPLICAS,
-    MODEL_FIELD_SELECTOR,
-    MODEL_FIELD_TEMPLATE,
-    FIELD_READY,
-};
-
-static const struct model_schema_field controller_spec[] = {
-    FIELD_REPLICAS,
-    {.name = "selector",
-     .type = MODEL_TYPE_STRING,
-     .shape = MODEL_SHAPE_MAP,
-     .key_format = MODEL_FORMAT_QUALIFIED,
-     .format = MODEL_FORMAT_LABEL_VALUE,
-     .atomic = true,
-     .if_invalid = MODEL_CAUSES(CAUSE_MISMATCH)},
-    {.name = "template",
-     MODEL_OBJECT(model_schema_pod_template),
-     .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED)),
-     .is_checked_further = true},
-    FIELD_READY,
-};
-
-static const struct model_schema_object schema_set_spec = {"ReplicaSetSpec", set_spec,
-                                                           MODEL_COUNT(set_spec), check_set};
-static const struct model_schema_object schema_controller_spec = {
-    "ReplicationControllerSpec", controller_spec, MODEL_COUNT(controller_spec), check_controller};
-
-static const struct model_schema_field set_fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_set_spec),
-    MODEL_FIELD_STATUS,
-};
-static const struct model_schema_field controller_fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_controller_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema_set = {"ReplicaSet", set_fields,
-                                                      MODEL_COUNT(set_fields), NULL};
-static const struct model_schema_object schema_controller = {
-    "ReplicationController", controller_fields, MODEL_COUNT(controller_fields), default_labels};
 
 static const struct model_column columns[] = {
     {"Desired", "integer", false, NULL, "spec.replicas"},
@@ -181,7 +131,7 @@ const struct model_kind_info model_kind_replicaset = {
     .revision_label = "pod-template-hash",
     .pod_keys = pod_keys,
     .decode = decode_set,
-    .schema = &schema_set,
+    .schema = &model_schema_replica_set,
     .check_update = check_update,
     MODEL_LIST(columns),
 };
@@ -199,7 +149,7 @@ const struct model_kind_info model_kind_replicationcontroller = {
     .scalable = true,
     .pod_keys = pod_keys,
     .decode = decode_controller,
-    .schema = &schema_controller,
+    .schema = &model_schema_replication_controller,
     MODEL_LIST(columns),
     .selectable = selectable,
 };

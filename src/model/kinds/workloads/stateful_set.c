@@ -10,14 +10,12 @@
 
 #define LABEL_NAME  "statefulset.kubernetes.io/pod-name"
 #define LABEL_INDEX "apps.kubernetes.io/pod-index"
-/* The highest pod ordinal that the controllers support. */
-#define INDEX_MAX 9999
 
 /* ---- cross-field validation */
 
 /* Checks that the highest pod ordinal is in range, and that the pod's name fits in a 63-character
  * hostname. */
-static void check_statefulset(struct model_checker *checker, json_t *object,
+void model_check_stateful_set(struct model_checker *checker, json_t *object,
                               const struct model_path *path)
 {
     const char *name = model_json_text(json_object_get(object, "metadata"), "name");
@@ -36,11 +34,11 @@ static void check_statefulset(struct model_checker *checker, json_t *object,
                            "must be at most %d characters and contain no dots: pod hostnames add a "
                            "suffix such as %s",
                            MODEL_NAMESPACE_CHARS_MAX - chars, last);
-    if (index > INDEX_MAX)
+    if (index > MODEL_ORDINAL_MAX)
         model_check_report(checker, MODEL_PATH_KEY(spec_path, "replicas"), MODEL_REASON_INVALID,
                            "the last pod would have index %" JSON_INTEGER_FORMAT
                            "; the maximum is %d",
-                           index, INDEX_MAX);
+                           index, MODEL_ORDINAL_MAX);
 }
 
 /* Checks the name of the PVC template at `index`. Kubernetes validates it as a volume that it has
@@ -80,15 +78,16 @@ static void check_claim_names(struct model_checker *checker, const json_t *templ
     }
 }
 
-static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
+void model_check_stateful_set_spec(struct model_checker *checker, json_t *object,
+                                   const struct model_path *path)
 {
     model_check_long_running(checker, object, path, "StatefulSet");
     check_claim_names(checker, json_object_get(object, "volumeClaimTemplates"),
                       MODEL_PATH_KEY(path, "volumeClaimTemplates"));
 }
 
-static void check_strategy(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+void model_check_stateful_set_update_strategy(struct model_checker *checker, json_t *object,
+                                              const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
     bool on_delete = type != NULL && strcmp(type, "OnDelete") == 0;
@@ -99,8 +98,8 @@ static void check_strategy(struct model_checker *checker, json_t *object,
         model_json_put(object, "rollingUpdate", json_pack("{s:i}", "partition", 0));
 }
 
-static void check_rolling_update(struct model_checker *checker, json_t *object,
-                                 const struct model_path *path)
+void model_check_rolling_update_stateful_set_strategy(struct model_checker *checker, json_t *object,
+                                                      const struct model_path *path)
 {
     const json_t *unavailable = json_object_get(object, "maxUnavailable");
     const char *text = json_string_value(unavailable);
@@ -141,7 +140,7 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
     workload->in_order =
         model_decode_choice(decoder, spec, "podManagementPolicy", policies, 0) == 0;
     workload->first_ordinal = (uint32_t)model_decode_integer(
-        decoder, model_decode_object(decoder, spec, "ordinals"), "start", 0, 0, INDEX_MAX);
+        decoder, model_decode_object(decoder, spec, "ordinals"), "start", 0, 0, MODEL_ORDINAL_MAX);
     workload->min_ready_seconds =
         (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
     workload->revision_history_limit =
@@ -163,101 +162,6 @@ static void individualize(const json_t *object, const struct model_pod_identity 
         model_json_put(pod_spec, "subdomain", json_string(service));
     model_claim_templates_mount(model_claim_templates(object), place->name, pod_spec);
 }
-
-/* ---- Schema */
-
-static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
-static const char *const management_policies[] = {"OrderedReady", "Parallel", NULL};
-
-static const struct model_schema_field rolling_update[] = {
-    {.name = "partition",
-     .type = MODEL_TYPE_INT,
-     .keep_zero = true,
-     .max = MODEL_SECONDS_MAX,
-     .default_value = "0"},
-    {.name = "maxUnavailable",
-     .type = MODEL_TYPE_INT_OR_STRING,
-     .format = MODEL_FORMAT_PERCENT,
-     .keep_zero = true},
-};
-
-static const struct model_schema_object schema_rolling_update = {
-    "RollingUpdateStatefulSetStrategy", rolling_update, MODEL_COUNT(rolling_update),
-    check_rolling_update};
-
-static const struct model_schema_field strategy[] = {
-    {.name = "type",
-     MODEL_ONE_OF(strategy_types),
-     .default_value = "RollingUpdate",
-     .if_invalid = MODEL_CAUSES(MODEL_AT("", INVALID, NULL))},
-    {.name = "rollingUpdate", MODEL_OBJECT(schema_rolling_update)},
-};
-
-static const struct model_schema_object schema_strategy = {"StatefulSetUpdateStrategy", strategy,
-                                                           MODEL_COUNT(strategy), check_strategy};
-
-static const struct model_schema_field ordinals[] = {
-    {.name = "start", .type = MODEL_TYPE_INT, .max = INDEX_MAX},
-};
-
-static const struct model_schema_object schema_ordinals = {"StatefulSetOrdinals", ordinals,
-                                                           MODEL_COUNT(ordinals), NULL};
-
-/* As in Kubernetes, apiVersion and kind have defaults in PVC templates. */
-static const char *const claim_versions[] = {"v1", NULL};
-static const char *const claim_kinds[] = {"PersistentVolumeClaim", NULL};
-
-static const struct model_schema_field claim_template[] = {
-    {.name = "apiVersion", MODEL_ONE_OF(claim_versions), .default_value = "v1"},
-    {.name = "kind", MODEL_ONE_OF(claim_kinds), .default_value = "PersistentVolumeClaim"},
-    {.name = "metadata", MODEL_OBJECT(model_schema_claim_template_meta)},
-    MODEL_FIELD_SPEC(model_schema_claim_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema_claim_template = {
-    "PersistentVolumeClaim", claim_template, MODEL_COUNT(claim_template), model_check_claim};
-
-static const char *const retention_policies[] = {"Retain", "Delete", NULL};
-
-static const struct model_schema_field retention[] = {
-    {.name = "whenDeleted", MODEL_ONE_OF(retention_policies), .default_value = "Retain"},
-    {.name = "whenScaled", MODEL_ONE_OF(retention_policies), .default_value = "Retain"},
-};
-
-static const struct model_schema_object schema_retention = {
-    "StatefulSetPersistentVolumeClaimRetentionPolicy", retention, MODEL_COUNT(retention), NULL};
-
-static const struct model_schema_field statefulset_spec[] = {
-    MODEL_FIELD_REPLICAS,
-    MODEL_FIELD_SELECTOR,
-    MODEL_FIELD_TEMPLATE,
-    {.name = "volumeClaimTemplates",
-     MODEL_OBJECT_LIST(schema_claim_template),
-     .items_max = MODEL_CLAIM_TEMPLATES_MAX},
-    {.name = "serviceName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    {.name = "podManagementPolicy",
-     MODEL_ONE_OF(management_policies),
-     .default_value = "OrderedReady",
-     .if_invalid = MODEL_CAUSES(MODEL_AS(INVALID))},
-    {.name = "updateStrategy", MODEL_OBJECT(schema_strategy), .default_value = "{}"},
-    MODEL_FIELD_HISTORY_LIMIT,
-    {.name = "minReadySeconds", .type = MODEL_TYPE_INT, .max = MODEL_SECONDS_MAX},
-    {.name = "persistentVolumeClaimRetentionPolicy", MODEL_OBJECT(schema_retention)},
-    {.name = "ordinals", MODEL_OBJECT(schema_ordinals)},
-};
-
-static const struct model_schema_object schema_statefulset_spec = {
-    "StatefulSetSpec", statefulset_spec, MODEL_COUNT(statefulset_spec), check_spec};
-
-static const struct model_schema_field fields[] = {
-    MODEL_FIELDS_BEGIN,
-    MODEL_FIELD_SPEC(schema_statefulset_spec),
-    MODEL_FIELD_STATUS,
-};
-
-static const struct model_schema_object schema = {"StatefulSet", fields, MODEL_COUNT(fields),
-                                                  check_statefulset};
 
 /* ---- Columns */
 
@@ -288,7 +192,7 @@ const struct model_kind_info model_kind_statefulset = {
     .individualize = individualize,
     .name_label = LABEL_NAME,
     .index_label = LABEL_INDEX,
-    .schema = &schema,
+    .schema = &model_schema_stateful_set,
     .check_update = check_update,
     MODEL_LIST(columns),
 };

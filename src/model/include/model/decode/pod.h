@@ -13,11 +13,6 @@
 
 #define MODEL_ID_NONE (-1) /* runAsUser or runAsGroup is not set. */
 
-struct model_strings {
-    const char *const *items;
-    size_t count;
-};
-
 /* The source of an environment variable's or file's value. */
 enum model_value_source {
     MODEL_VALUE_TEXT = 0,

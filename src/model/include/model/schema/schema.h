@@ -1,6 +1,6 @@
 /* The schema tables, which drive validation, defaulting and merging. They list every Kubernetes
- * field of the supported kinds, so an unknown field is always a user error. A test compares the
- * tables with proto/kubernetes.schema. */
+ * field of the supported kinds, so an unknown field is always a user error. Those of built-in kinds
+ * are generated from the schemas in proto/ (proto/schema.md). */
 #ifndef SHOAL_MODEL_SCHEMA_H
 #define SHOAL_MODEL_SCHEMA_H
 
@@ -86,7 +86,7 @@ struct model_schema_field {
     const struct model_schema_object *object;
     bool required;
     /* The causes that the API reports if a required field is missing or zero, and if a value or
-     * map key violates its format, range or `values`. Set them with MODEL_CAUSES or MODEL_TOLERATED
+     * map key violates its format, range or `values`. They are set
      * where Kubernetes departs from the usual ones (validation/causes.c). */
     const struct model_cause *if_missing, *if_invalid;
     /* For a request, those errors do not stop the `check` functions, which then see the invalid
@@ -124,6 +124,8 @@ struct model_schema_field {
 };
 
 struct model_checker;
+typedef void model_check_t(struct model_checker *checker, json_t *object,
+                           const struct model_path *path);
 
 struct model_schema_object {
     const char *name; /* The Kubernetes type name. */
@@ -132,7 +134,7 @@ struct model_schema_object {
     /* Validates relationships between fields. Runs only if all fields, including nested ones, are
      * valid or `is_checked_further`. It receives the normalized object with defaults and may add to
      * it. May be NULL. */
-    void (*check)(struct model_checker *checker, json_t *object, const struct model_path *path);
+    model_check_t *check;
 };
 
 /* In the schema of a custom resource, a field of this name describes all unlisted members. */

@@ -1,14 +1,15 @@
 /* An arena whose memory is freed together with the decoded struct that owns it. */
-#ifndef SHOAL_MODEL_DECODE_ARENA_H
-#define SHOAL_MODEL_DECODE_ARENA_H
+#ifndef SHOAL_MODEL_KUBE_ARENA_H
+#define SHOAL_MODEL_KUBE_ARENA_H
 
 #include <stddef.h>
 
 struct model_arena_chunk;
 
-/* Invariant: every allocation lies within one chunk and is aligned for any type. */
+/* Invariant: every allocation lies within one chunk and is aligned for pointers and integers. */
 struct model_arena {
     struct model_arena_chunk *chunks; /* Newest first. Copy this pointer to transfer ownership. */
+    size_t size_bytes;                /* Of all chunks. */
 };
 
 /* Returns zeroed memory; never NULL, even if `count` is 0. */

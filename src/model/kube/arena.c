@@ -1,4 +1,4 @@
-#include "arena.h"
+#include "model/kube/arena.h"
 
 #include <stdint.h>
 #include <string.h>
@@ -6,29 +6,31 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Arena chunk size: enough for a typical decoded Deployment, and small enough to have thousands. */
-#define CHUNK_BYTES 256
+/* Chunks start small, because there are thousands of arenas, and grow with their arena. */
+#define CHUNK_BYTES_MIN 256
 
 struct model_arena_chunk {
     struct model_arena_chunk *next;
     size_t used_bytes;
     size_t capacity_bytes;
-    _Alignas(max_align_t) unsigned char data[];
+    _Alignas(uint64_t) unsigned char data[];
 };
 
 static void chunk_add(struct model_arena *arena, size_t size_bytes)
 {
-    size_t capacity_bytes = size_bytes > CHUNK_BYTES ? size_bytes : CHUNK_BYTES;
+    size_t usual_bytes = CHUNK_BYTES_MIN + arena->size_bytes / 8;
+    size_t capacity_bytes = size_bytes > usual_bytes ? size_bytes : usual_bytes;
     struct model_arena_chunk *chunk = mem_alloc(1, sizeof(*chunk) + capacity_bytes);
     chunk->capacity_bytes = capacity_bytes;
     chunk->next = arena->chunks;
     arena->chunks = chunk;
+    arena->size_bytes += sizeof(*chunk) + capacity_bytes;
 }
 
 void *model_arena_alloc(struct model_arena *arena, size_t count, size_t size_bytes)
 {
     ASSERT(size_bytes > 0 && count <= (SIZE_MAX / 2) / size_bytes);
-    size_t align = _Alignof(max_align_t);
+    size_t align = _Alignof(uint64_t);
     size_t needed_bytes = (count * size_bytes + align - 1) / align * align;
     struct model_arena_chunk *chunk = arena->chunks;
     if (chunk == NULL || chunk->capacity_bytes - chunk->used_bytes < needed_bytes) {
