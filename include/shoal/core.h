@@ -22,6 +22,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/intern.h"
+#include "base/memo.h"
 #include "base/time.h"
 #include "effect/effects.h"
 #include "seal/signer.h"
@@ -353,6 +354,8 @@ struct core_object {
     uint64_t generation;
     wall_ms_t created_wall_ms;
     struct bytes body; /* Canonical JSON. */
+    /* What has been decoded from `body` (KUBE_OF). A view of any other bytes needs its own. */
+    struct memo *memo;
 };
 
 /* Returns false if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */

@@ -64,7 +64,9 @@ static json_t *last_object(struct api *api, const struct resource_path *path, st
     if (encoded.size_bytes == 0 || wire_object_decode(encoded, &api->arena, &object) != WIRE_OK ||
         !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return NULL;
-    struct core_object view = {.key = model_key_format(&key, text),
+    memo_auto_t memo = {.pool = NULL};
+    struct core_object view = {.memo = &memo,
+                               .key = model_key_format(&key, text),
                                .version = object.version,
                                .generation = object.generation,
                                .created_wall_ms = object.created_wall_ms,

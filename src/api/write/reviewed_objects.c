@@ -289,6 +289,7 @@ static json_t *show_result(struct write *write)
     const struct resource_path *path = &write->path;
     const struct core_request *core_request = &write->core_request;
     const json_t *old = write->current;
+    memo_auto_t memo = {.pool = NULL};
     struct core_object view = {.created_wall_ms = write->request->arrived_wall_ms};
     const bool is_stored = core_request->verb != CORE_CREATE &&
                            core_raw_object(api->host.core, core_request->key, &view);
@@ -298,6 +299,7 @@ static json_t *show_result(struct write *write)
     view.key = core_request->key;
     view.generation += !is_stored || model_changed(before, core_request->body);
     view.body = core_request->body;
+    view.memo = &memo;
     json_t *shown = present_object(api, &view, path->kind);
     if (path->kind->scalable && !path->kind->is_custom)
         show_written_replicas(before, core_request->body, shown);

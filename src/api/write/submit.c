@@ -108,7 +108,9 @@ static void respond_stored(const struct write *write)
     if (wire_object_decode(write->outcome->object, &arena, &object) != WIRE_OK) {
         respond_success(write->request);
     } else {
+        memo_auto_t memo = {.pool = NULL};
         struct core_object view = {
+            .memo = &memo,
             .key = write->key,
             .version = object.version,
             .generation = object.generation,
@@ -127,6 +129,7 @@ static void respond_stored(const struct write *write)
 static void respond_dry_run(const struct write *write)
 {
     struct api *api = write->api;
+    memo_auto_t memo = {.pool = NULL};
     struct core_object view = {.created_wall_ms = api_now(api).wall_ms};
     const bool exists = core_raw_object(api->host.core, write->key, &view);
     const struct bytes body = write->core_request.body;
@@ -137,6 +140,7 @@ static void respond_dry_run(const struct write *write)
     if (write->core_request.verb != CORE_DELETE) {
         view.generation += !exists || model_changed(view.body, body);
         view.body = body;
+        view.memo = &memo;
     }
     respond_object(write, &view, is_same);
 }

@@ -308,7 +308,9 @@ bool services_gateway_allows(const struct services *services, const struct store
 {
     const struct ingress_table *table = &services->ingresses;
     const struct ingress_record *stored = ingress_table_find(table, key);
+    memo_auto_t memo = {.pool = NULL};
     struct ingress_record *record = ingress_record_new(&(struct store_object){
+        .memo = &memo,
         .key = key,
         .body = body,
         .created_wall_ms = stored != NULL ? stored->created_wall_ms : UINT64_MAX});

@@ -504,6 +504,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     if (event->traces_messages)
         protocol_trace_event(core, event);
     size_t first = effects->count;
+    store_trim_memos(core->store);
     clocks_observe(core);
     dispatch(core, event);
     control_deliver_changes(core->control, core->store, core->now);

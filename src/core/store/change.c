@@ -4,6 +4,14 @@
 #include "store/store.h"
 #include "store_internal.h"
 
+/* Enough for some 3,000 typical workloads. */
+#define MEMOS_BYTES_MAX ((size_t)16 << 20)
+
+void store_trim_memos(struct store *store)
+{
+    memo_pool_trim(&store->memos, MEMOS_BYTES_MAX);
+}
+
 void store_free_replaced(struct store *store)
 {
     for (size_t i = 0; i < store->old_blobs_count; i++)
@@ -14,7 +22,7 @@ void store_free_replaced(struct store *store)
     store->old_statuses_count = 0;
     while (store->retired_versions != NULL) {
         struct version *next = store->retired_versions->next;
-        mem_free(store->retired_versions);
+        object_version_free(store->retired_versions);
         store->retired_versions = next;
     }
 }

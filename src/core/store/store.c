@@ -30,6 +30,7 @@ struct store *store_new(const struct store_config *config)
         config->serial_ranges_max, store->config.objects_max + store->config.deletions_max +
                                        store->config.tombstones_max + 262144);
     store->cluster_objects_max = store->config.objects_max;
+    memo_pool_init(&store->memos);
     entries_init(store);
     serials_init(store);
     records_init(store);

@@ -3,6 +3,7 @@
 #define SHOAL_STORE_INTERNAL_H
 
 #include "base/arena.h"
+#include "base/memory.h"
 #include "base/trail.h"
 #include "containers/blobs.h"
 #include "containers/index.h"
@@ -40,6 +41,7 @@ struct serial {
 struct version {
     struct version *next; /* The next older version. */
     struct store_object view;
+    struct memo memo;
     uint64_t parent_hlc, parent_node; /* The parent version; 0 for a newly created object. */
     uint64_t precedence;              /* See store/precedence.h. */
     uint64_t creator;                 /* As in the record; see `object_version_creator`. */
@@ -58,6 +60,12 @@ struct version {
     uint8_t on_disk;     /* enum on_disk */
     uint8_t data[];
 };
+
+static inline void object_version_free(struct version *version)
+{
+    memo_clear(&version->memo);
+    mem_free(version);
+}
 
 /* All versions of one UID under one key. Invariant: versions are strictly descending, and a
  * tombstone is the only version. */
@@ -244,6 +252,7 @@ struct store {
     struct arena scratch; /* Backs the results of the current change. */
     struct store_persist *persists;
     size_t persists_count, persists_capacity;
+    struct memo_pool memos;
     struct reader *reader;
 };
 

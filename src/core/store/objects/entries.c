@@ -128,7 +128,7 @@ void entries_fini(struct store *store)
          at = index_next(&store->entries_by_key, at)) {
         for (struct version *version = entry_at(store, id)->head; version != NULL;) {
             struct version *next = version->next;
-            mem_free(version);
+            object_version_free(version);
             version = next;
         }
     }
@@ -212,7 +212,7 @@ static void set_plain(struct version *version, const struct wire_object *object)
         memcpy(version->data, object->body.data, object->body.size_bytes);
 }
 
-struct version *object_version_new(const struct wire_object *object)
+struct version *object_version_new(struct store *store, const struct wire_object *object)
 {
     size_t encoded_bytes = wire_object_size_bytes(object);
     size_t data_bytes = is_plain(object) ? object->body.size_bytes : encoded_bytes;
@@ -226,6 +226,8 @@ struct version *object_version_new(const struct wire_object *object)
         set_plain(version, object);
     else
         set_whole(version, object);
+    version->memo = (struct memo){.pool = &store->memos, .source = version->view.body.data};
+    version->view.memo = &version->memo;
     return version;
 }
 

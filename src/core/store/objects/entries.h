@@ -39,7 +39,7 @@ static inline uint64_t entry_high(const struct version *version)
 }
 
 /* Returns a copy of `object` that belongs to no entry yet. */
-struct version *object_version_new(const struct wire_object *object);
+struct version *object_version_new(struct store *store, const struct wire_object *object);
 /* Appends the record exactly as it was received. */
 void object_version_encode(const struct version *version, struct buf *out);
 /* Returns the version that first had this content, which is its own unless it is a reissue. */

@@ -317,7 +317,7 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
 {
     /* Copy first, because `object` may point into the store. */
     const bool is_valid = is_well_formed(object) && object->schema <= store->config.schema;
-    struct version *version = is_valid ? object_version_new(object) : NULL;
+    struct version *version = is_valid ? object_version_new(store, object) : NULL;
     store_begin(store);
     *ret_change = store_change_of(WIRE_MESSAGE_OBJECT);
     if (version == NULL)

@@ -80,7 +80,7 @@ struct version *precedence_reissue(struct store *store, const struct version *ve
     /* The wall clock is not needed, and may be unverified. */
     object.version =
         (struct wire_version){.hlc = hlc_next(&store->hlc, 0), .node = store->config.node};
-    struct version *reissued = object_version_new(&object);
+    struct version *reissued = object_version_new(store, &object);
     wire_arena_fini(&arena);
     buf_fini(&encoded);
     return reissued;

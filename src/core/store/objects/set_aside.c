@@ -43,13 +43,13 @@ static void remove_at(struct store *store, size_t index)
 static void keep(struct store *store, const struct wire_object *object, struct bytes encoded)
 {
     struct set_aside *list = &store->set_aside;
-    struct version *copy = object_version_new(object);
+    struct version *copy = object_version_new(store, object);
     size_t index = 0;
     bool replaces = find(list, copy->view.key, &index);
     if (list->size_bytes + copy->encoded_bytes > STORE_SET_ASIDE_BYTES_MAX ||
         (replaces ? object_version_compare(copy, list->objects[index]) < 0
                   : list->count == STORE_SET_ASIDE_MAX)) {
-        mem_free(copy);
+        object_version_free(copy);
         return;
     }
     if (replaces)
@@ -82,7 +82,7 @@ bool set_aside_load(struct store *store, struct bytes payload)
 void set_aside_fini(struct store *store)
 {
     for (size_t i = 0; i < store->set_aside.count; i++)
-        mem_free(store->set_aside.objects[i]);
+        object_version_free(store->set_aside.objects[i]);
     mem_free(store->set_aside.objects);
 }
 

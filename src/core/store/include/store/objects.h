@@ -3,6 +3,7 @@
 #ifndef SHOAL_STORE_OBJECTS_H
 #define SHOAL_STORE_OBJECTS_H
 
+#include "base/memo.h"
 #include "store/store.h"
 
 /* One version of an object. The layout must match `struct core_object`. */
@@ -13,6 +14,7 @@ struct store_object {
     uint64_t generation;
     wall_ms_t created_wall_ms;
     struct bytes body; /* Canonical JSON; empty for a tombstone. */
+    struct memo *memo; /* What has been decoded from `body`; see `store_trim_memos`. */
 };
 
 /* ---- Local writes */
@@ -74,6 +76,9 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
                                     struct store_change *ret_change);
 
 /* ---- Reading. */
+
+/* Limits the memory of decoded objects. Invalidates every value in a `memo`. */
+void store_trim_memos(struct store *store);
 
 /* Returns the current object, or NULL if it is unknown or deleted. O(log n). */
 const struct store_object *store_object(const struct store *store, const char *key);
