@@ -22,12 +22,12 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/intern.h"
-#include "base/memo.h"
 #include "base/time.h"
 #include "effect/effects.h"
 #include "seal/signer.h"
 #include "service/policy.h"
 #include "service/service.h"
+#include "store/loops.h"
 #include "wire/wire.h"
 
 enum core_profile {
@@ -347,16 +347,12 @@ boot_ms_t core_deadline(const struct core *core);
 
 /* ---- Reading. All results below are valid until the next `core_step`. */
 
-struct core_object {
-    const char *key;
-    uint8_t uid[16];
-    struct wire_version version; /* `hlc` is the resourceVersion. */
-    uint64_t generation;
-    wall_ms_t created_wall_ms;
-    struct bytes body; /* Canonical JSON. */
-    /* What has been decoded from `body` (KUBE_OF). A view of any other bytes needs its own. */
-    struct memo *memo;
-};
+/* Returns the store, for the loops in store/loops.h. */
+const struct store *core_store(const struct core *core);
+#define CORE_OBJECTS_FOREACH(object, core, ...)                                                    \
+    STORE_OBJECTS_FOREACH (object, core_store(core), __VA_ARGS__)
+/* Returns NULL if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */
+const struct store_object *core_get(const struct core *core, const char *key);
 
 /* Returns false if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */
 bool core_object(const struct core *core, const char *key, struct core_object *ret_object);
@@ -444,6 +440,17 @@ struct core_member {
     boot_ms_t digest_equal_boot_ms, digest_differs_boot_ms;
 };
 
+/* Declares a pointer to each member in node ID order, including this node and dead ones. */
+#define CORE_MEMBERS_FOREACH(member, core_)                                                        \
+    for (struct core_members_walk member##_walk = {.core = (core_)}; member##_walk.index == 0;)    \
+        for (const struct core_member *member; (member = core_next_member(&member##_walk)) != NULL;)
+struct core_members_walk {
+    const struct core *core;
+    size_t index;
+    struct core_member member;
+};
+const struct core_member *core_next_member(struct core_members_walk *walk);
+
 typedef bool (*core_member_visit)(void *context, const struct core_member *member);
 /* Visits all members in node ID order, including this node and dead ones. */
 void core_each_member(const struct core *core, core_member_visit visit, void *context);
@@ -475,13 +482,6 @@ typedef bool (*core_assignment_visit)(void *context, const struct wire_assignmen
 void core_each_assignment(const struct core *core, core_assignment_visit visit, void *context);
 void core_each_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
                              core_assignment_visit visit, void *context);
-/* An iteration cursor that stays valid across changes. A zeroed cursor starts at the beginning. */
-struct core_assignment_cursor {
-    uint8_t workload_uid[16];
-    uint32_t ordinal;
-    uint64_t node;
-    uint8_t pod_uid[16];
-};
 void core_each_assignment_after(const struct core *core, const struct core_assignment_cursor *place,
                                 core_assignment_visit visit, void *context);
 void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,

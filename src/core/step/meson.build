@@ -78,4 +78,4 @@ step_lib = static_library('step', combine ? units : files(
   dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, membership_dep, gossip_dep, store_dep, register_dep, service_dep, controllers_dep, alerts_dep, acme_dep, gateway_dep], c_args: core_args)
 # Users of the core get its public header and the types that it refers to. Other core modules are linked but not exposed.
 step_dep = declare_dependency(link_with: step_lib, include_directories: shoal_inc,
-  dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, service_values_dep, alerts_values_dep, acme_values_dep])
+  dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, service_values_dep, store_values_dep, alerts_values_dep, acme_values_dep])

@@ -24,25 +24,14 @@
 #include "store/deleted_version.h"
 #include "store/revision.h"
 
-/* Objects are copied as they are, so both structs must have the same layout. */
-_Static_assert(sizeof(struct core_object) == sizeof(struct store_object),
-               "one layout for both views");
-_Static_assert(offsetof(struct core_object, body) == offsetof(struct store_object, body),
-               "one layout for both views");
-_Static_assert(offsetof(struct core_object, version) == offsetof(struct store_object, version),
-               "one layout for both views");
-
-struct object_visit {
-    core_object_visit visit;
-    void *context;
-};
-
-static bool visit_object(void *context, const struct store_object *object)
+const struct store *core_store(const struct core *core)
 {
-    const struct object_visit *visit = context;
-    struct core_object view;
-    memcpy(&view, object, sizeof(view));
-    return visit->visit(visit->context, &view);
+    return core->store;
+}
+
+const struct store_object *core_get(const struct core *core, const char *key)
+{
+    return store_object(core->store, key);
 }
 
 bool core_object(const struct core *core, const char *key, struct core_object *ret_object)
@@ -64,8 +53,7 @@ bool core_raw_object(const struct core *core, const char *key, struct core_objec
 void core_each_raw_object_after(const struct core *core, const char *prefix, const char *after,
                                 core_object_visit visit, void *context)
 {
-    struct object_visit each = {.visit = visit, .context = context};
-    store_each_raw_object_after(core->store, prefix, after, visit_object, &each);
+    store_each_raw_object_after(core->store, prefix, after, visit, context);
 }
 
 bool core_is_deleted(const struct core *core, const char *key, const uint8_t uid[static 16])
@@ -81,22 +69,18 @@ uint64_t core_deleted_version(const struct core *core, const char *key)
 void core_each_object(const struct core *core, const char *prefix, core_object_visit visit,
                       void *context)
 {
-    struct object_visit each = {.visit = visit, .context = context};
-    store_each_object(core->store, prefix, visit_object, &each);
+    store_each_object(core->store, prefix, visit, context);
 }
 
 void core_each_object_after(const struct core *core, const char *prefix, const char *after,
                             core_object_visit visit, void *context)
 {
-    struct object_visit each = {.visit = visit, .context = context};
-    store_each_object_after(core->store, prefix, after, visit_object, &each);
+    store_each_object_after(core->store, prefix, after, visit, context);
 }
 
 uint64_t core_revision(const struct core *core, const struct core_object *object)
 {
-    struct store_object view;
-    memcpy(&view, object, sizeof(view));
-    return store_revision(core->store, &view);
+    return store_revision(core->store, object);
 }
 
 uint64_t core_revision_raise(uint64_t revision, uint64_t above)
@@ -113,9 +97,7 @@ struct version_visit {
 static bool visit_version(void *context, const struct store_object *object)
 {
     const struct version_visit *visit = context;
-    struct core_object view;
-    memcpy(&view, object, sizeof(view));
-    return visit->visit(visit->context, &view, store_has_lost(visit->core->store, object));
+    return visit->visit(visit->context, object, store_has_lost(visit->core->store, object));
 }
 
 void core_each_version(const struct core *core, const char *key, core_version_visit visit,
@@ -146,17 +128,10 @@ void core_each_assignment_of(const struct core *core, const uint8_t workload_uid
     store_each_assignment_of(core->store, workload_uid, visit, context);
 }
 
-_Static_assert(sizeof(struct core_assignment_cursor) == sizeof(struct store_assignment_cursor) &&
-                   offsetof(struct core_assignment_cursor, node) ==
-                       offsetof(struct store_assignment_cursor, node),
-               "one layout for both views");
-
 void core_each_assignment_after(const struct core *core, const struct core_assignment_cursor *place,
                                 core_assignment_visit visit, void *context)
 {
-    struct store_assignment_cursor after;
-    memcpy(&after, place, sizeof(after));
-    store_each_assignment_after(core->store, &after, visit, context);
+    store_each_assignment_after(core->store, place, visit, context);
 }
 
 void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
@@ -457,13 +432,20 @@ static struct core_member member_of_view(const struct core *core, const struct m
 
 void core_each_member(const struct core *core, core_member_visit visit, void *context)
 {
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        struct core_member member = member_of_view(core, &view);
-        if (!visit(context, &member))
+    CORE_MEMBERS_FOREACH (member, core)
+        if (!visit(context, member))
             return;
-    }
+}
+
+const struct core_member *core_next_member(struct core_members_walk *walk)
+{
+    const size_t index = walk->index++;
+    struct member_view view;
+    if (index >= member_count(walk->core->members))
+        return NULL;
+    member_at(walk->core->members, index, &view);
+    walk->member = member_of_view(walk->core, &view);
+    return &walk->member;
 }
 
 bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member)

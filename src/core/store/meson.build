@@ -42,3 +42,4 @@ store_lib = static_library('store',
   include_directories: store_inc, dependencies: [base_dep, effect_dep, wire_dep], c_args: core_args)
 store_dep = declare_dependency(link_with: store_lib, include_directories: store_inc,
   dependencies: [base_dep, effect_dep, wire_dep])
+store_values_dep = declare_dependency(include_directories: store_inc)

@@ -187,6 +187,21 @@ struct index_at index_next(const struct index *index, struct index_at at)
     return at;
 }
 
+struct store_position index_begin(const struct index *index, struct index_at at)
+{
+    return (struct store_position){true, at.run, at.offset, index->changes_count};
+}
+
+uint32_t index_step(const struct index *index, struct store_position *position)
+{
+    ASSERT(position->changes_count == index->changes_count);
+    const struct index_at at = {position->run, position->offset};
+    const uint32_t id = index_get(index, at);
+    if (id != INDEX_NONE)
+        *position = index_begin(index, index_next(index, at));
+    return id;
+}
+
 uint32_t index_before(const struct index *index, struct index_at at)
 {
     if (at.offset > 0)
@@ -279,6 +294,7 @@ static struct index_at split(struct index *index, struct index_at at)
 
 void index_insert(struct index *index, const void *item, uint32_t id)
 {
+    index->changes_count++;
     struct index_at at = index_lower(index, item);
     uint32_t next = index_get(index, at);
     ASSERT(next == INDEX_NONE || compare(index, item, next) < 0);
@@ -322,6 +338,7 @@ static void join(struct index *index, size_t position)
 
 void index_remove(struct index *index, const void *item, uint32_t id)
 {
+    index->changes_count++;
     struct index_at at = index_lower(index, item);
     ASSERT(index_get(index, at) == id);
     struct index_run *run = index->runs[at.run];

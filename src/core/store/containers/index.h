@@ -16,6 +16,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "store/loops.h"
+
 #define INDEX_NONE UINT32_MAX
 
 /* Compares `probe` with item `id` in a total order, like `strcmp`. */
@@ -43,6 +45,7 @@ struct index {
     struct index_at *finger;
     size_t runs_count, runs_capacity, heads_capacity;
     uint32_t count;
+    uint32_t changes_count; /* Insertions and removals, for the assertion in `index_step`. */
 };
 
 /* A position in the index. Any change to the index invalidates it. */
@@ -68,6 +71,9 @@ uint32_t index_find(const struct index *index, const void *probe);
 uint32_t index_get(const struct index *index, struct index_at at);
 struct index_at index_first(void);
 struct index_at index_next(const struct index *index, struct index_at at);
+/* Begin a loop at `at`, and return its next item or `INDEX_NONE`. The index must not change. */
+struct store_position index_begin(const struct index *index, struct index_at at);
+uint32_t index_step(const struct index *index, struct store_position *position);
 /* Returns the item before `at`, or `INDEX_NONE` at the beginning. */
 uint32_t index_before(const struct index *index, struct index_at at);
 /* Returns the last item, or `INDEX_NONE` if the index is empty. */

@@ -60,26 +60,47 @@ uint64_t store_revision(const struct store *store, const struct store_object *ob
     return id != INDEX_NONE ? revision_join(hlc, workload_at(store, id)->newest_seq) : hlc;
 }
 
+void store_objects_leave(struct store_objects_walk *walk)
+{
+    if (walk->is_in_trail)
+        trail_leave(&walk->store->reads->trail);
+    walk->is_in_trail = false;
+}
+
+const struct store_object *store_next_object(struct store_objects_walk *walk)
+{
+    const struct store *store = walk->store;
+    const struct index *index = &store->entries_by_key;
+    store_objects_leave(walk);
+    if (!walk->position.has_begun) {
+        const bool resumes = walk->after != NULL && strcmp(walk->after, walk->prefix) >= 0;
+        const struct entry_probe probe = {
+            .key = resumes ? walk->after : walk->prefix, .hlc = UINT64_MAX, .node = UINT64_MAX};
+        walk->position = index_begin(index, index_lower(index, &probe));
+    }
+    for (uint32_t id; (id = index_step(index, &walk->position)) != INDEX_NONE;) {
+        const struct version *head = entry_at(store, id)->head;
+        const struct store_object *object = &head->view;
+        if (!string_has_prefix(object->key, walk->prefix))
+            break;
+        const bool is_newest = walk->after == NULL || strcmp(walk->after, object->key) != 0;
+        walk->after = object->key;
+        if (is_newest && !head->deleted && (walk->is_raw || !is_hidden(store, object))) {
+            trail_enter(&store->reads->trail, object->key, object->version.hlc,
+                        object->version.node);
+            walk->is_in_trail = true;
+            return object;
+        }
+    }
+    return NULL;
+}
+
 static void each_object(const struct store *store, const char *prefix, const char *after, bool raw,
                         store_object_visit visit, void *context)
 {
-    size_t prefix_bytes = strlen(prefix);
-    bool begins = strcmp(after, prefix) < 0;
-    struct entry_probe probe = {
-        .key = begins ? prefix : after, .hlc = UINT64_MAX, .node = UINT64_MAX};
-    const char *last = begins ? NULL : after;
-    struct index_at at = index_lower(&store->entries_by_key, &probe);
-    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
-         at = index_next(&store->entries_by_key, at)) {
-        const struct version *head = entry_at(store, id)->head;
-        if (strncmp(head->view.key, prefix, prefix_bytes) != 0)
+    STORE_OBJECTS_FOREACH (object, store, prefix, .after = after, .is_raw = raw)
+        if (!visit(context, object))
             return;
-        bool current = !head->deleted && (last == NULL || strcmp(last, head->view.key) != 0);
-        last = head->view.key;
-        if (current && (raw || !is_hidden(store, &head->view)) &&
-            !visit_in_trail(store, &head->view, visit, context))
-            return;
-    }
 }
 
 void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,
@@ -100,17 +121,13 @@ void store_each_raw_object_after(const struct store *store, const char *prefix, 
     each_object(store, prefix, after, true, visit, context);
 }
 
-static bool count_down(void *context, const struct store_object *object)
-{
-    (void)object;
-    return --*(size_t *)context > 0;
-}
-
 size_t store_count_objects(const struct store *store, const char *prefix, size_t count_max)
 {
-    size_t left_count = count_max;
-    store_each_object(store, prefix, count_down, &left_count);
-    return count_max - left_count;
+    size_t count = 0;
+    STORE_OBJECTS_FOREACH (object, store, prefix)
+        if (++count == count_max)
+            break;
+    return count;
 }
 
 const char *store_key_of_uid(const struct store *store, const char *prefix,

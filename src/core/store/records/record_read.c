@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "store/pod_phase.h"
 #include "wire/peek.h"
 
@@ -97,53 +98,56 @@ void store_each_assignment_after(const struct store *store,
                                  const struct store_assignment_cursor *place,
                                  store_assignment_visit visit, void *context)
 {
-    struct wire_assignment space;
-    struct record_probe probe = {.kind = RECORD_ASSIGNMENT,
-                                 .workload_uid = place->workload_uid,
-                                 .ordinal = place->ordinal,
-                                 .node = place->node,
-                                 .pod_uid = place->pod_uid};
-    struct index_at at = index_lower(&store->assignments_by_slot, &probe);
-    if (index_find(&store->assignments_by_slot, &probe) != INDEX_NONE)
-        at = index_next(&store->assignments_by_slot, at);
-    for (uint32_t id; (id = index_get(&store->assignments_by_slot, at)) != INDEX_NONE;
-         at = index_next(&store->assignments_by_slot, at))
-        if (!record_is_stale(store, record_at(store, id)) &&
-            !visit(context, shown(store, id, &space)))
+    STORE_ASSIGNMENTS_FOREACH (assignment, store, .after = place)
+        if (!visit(context, assignment))
             return;
 }
 
-/* Iterates in order over the assignments of a workload or of one slot. */
-struct slot_walk {
-    const uint8_t *workload_uid;
-    uint32_t last;   /* The highest ordinal to visit. */
-    bool stale_only; /* Visit stale assignments instead of valid ones. */
-    struct index_at at;
-};
-
-static struct slot_walk slot_walk_begin(const struct store *store, const uint8_t *workload_uid,
-                                        uint32_t first, uint32_t last)
+static void slot_walk_begin(struct store_assignments_walk *walk)
 {
-    struct record_probe probe = {.workload_uid = workload_uid, .ordinal = first};
-    return (struct slot_walk){.workload_uid = workload_uid,
-                              .last = last,
-                              .at = index_lower(&store->assignments_by_slot, &probe)};
+    const struct index *index = &walk->store->assignments_by_slot;
+    const struct store_assignment_cursor *after = walk->after;
+    struct record_probe probe = {.workload_uid = walk->workload_uid};
+    ASSERT((walk->workload_uid != NULL) + (walk->slot != NULL) + (after != NULL) <= 1);
+    if (walk->slot != NULL) {
+        probe.workload_uid = walk->workload_uid = walk->slot->workload_uid;
+        probe.ordinal = walk->slot->ordinal;
+    } else if (after != NULL) {
+        probe = (struct record_probe){.kind = RECORD_ASSIGNMENT,
+                                      .workload_uid = after->workload_uid,
+                                      .ordinal = after->ordinal,
+                                      .node = after->node,
+                                      .pod_uid = after->pod_uid};
+    }
+    struct index_at at = probe.workload_uid != NULL ? index_lower(index, &probe) : index_first();
+    if (after != NULL && index_find(index, &probe) != INDEX_NONE)
+        at = index_next(index, at);
+    walk->position = index_begin(index, at);
 }
 
 /* Returns the next assignment's ID, or `INDEX_NONE`. */
-static uint32_t slot_walk_next(const struct store *store, struct slot_walk *walk)
+static uint32_t slot_walk_next(struct store_assignments_walk *walk)
 {
-    uint32_t id;
-    while ((id = index_get(&store->assignments_by_slot, walk->at)) != INDEX_NONE) {
+    const struct store *store = walk->store;
+    if (!walk->position.has_begun)
+        slot_walk_begin(walk);
+    for (uint32_t id;
+         (id = index_step(&store->assignments_by_slot, &walk->position)) != INDEX_NONE;) {
         const struct record *record = record_at(store, id);
-        if (memcmp(workload_at(store, record->workload)->uid, walk->workload_uid, 16) != 0 ||
-            record->ordinal > walk->last)
-            return INDEX_NONE;
-        walk->at = index_next(&store->assignments_by_slot, walk->at);
-        if (record_is_stale(store, record) == walk->stale_only)
+        if ((walk->workload_uid != NULL &&
+             memcmp(workload_at(store, record->workload)->uid, walk->workload_uid, 16) != 0) ||
+            (walk->slot != NULL && record->ordinal != walk->slot->ordinal))
+            break;
+        if (record_is_stale(store, record) == walk->is_stale)
             return id;
     }
     return INDEX_NONE;
+}
+
+const struct wire_assignment *store_next_assignment(struct store_assignments_walk *walk)
+{
+    const uint32_t id = slot_walk_next(walk);
+    return id != INDEX_NONE ? shown(walk->store, id, &walk->assignment) : NULL;
 }
 
 static struct store_assignment_brief brief_of(const struct store *store,
@@ -206,63 +210,55 @@ static struct store_assignment_brief brief_of(const struct store *store,
     return brief;
 }
 
-static void each_brief(const struct store *store, struct slot_walk walk,
-                       store_assignment_brief_visit visit, void *context)
+const struct store_assignment_brief *store_next_brief(struct store_assignments_walk *walk)
 {
-    for (uint32_t id; (id = slot_walk_next(store, &walk)) != INDEX_NONE;) {
-        struct store_assignment_brief brief = brief_of(store, record_at(store, id));
-        if (!visit(context, &brief))
-            return;
-    }
+    const uint32_t id = slot_walk_next(walk);
+    if (id == INDEX_NONE)
+        return NULL;
+    walk->brief = brief_of(walk->store, record_at(walk->store, id));
+    return &walk->brief;
 }
 
 void store_each_assignment_brief_of(const struct store *store,
                                     const uint8_t workload_uid[static 16],
                                     store_assignment_brief_visit visit, void *context)
 {
-    each_brief(store, slot_walk_begin(store, workload_uid, 0, UINT32_MAX), visit, context);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload_uid)
+        if (!visit(context, assignment))
+            return;
 }
 
 void store_each_stale_assignment_brief_of(const struct store *store,
                                           const uint8_t workload_uid[static 16],
                                           store_assignment_brief_visit visit, void *context)
 {
-    struct slot_walk walk = slot_walk_begin(store, workload_uid, 0, UINT32_MAX);
-    walk.stale_only = true;
-    each_brief(store, walk, visit, context);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload_uid, .is_stale = true)
+        if (!visit(context, assignment))
+            return;
 }
 
 void store_each_assignment_brief_of_slot(const struct store *store, const struct wire_slot *slot,
                                          store_assignment_brief_visit visit, void *context)
 {
-    each_brief(store, slot_walk_begin(store, slot->workload_uid, slot->ordinal, slot->ordinal),
-               visit, context);
-}
-
-/* Returns false if the callback stopped the iteration. */
-static bool each_assignment(const struct store *store, struct slot_walk walk,
-                            store_assignment_visit visit, void *context)
-{
-    struct wire_assignment space;
-    for (uint32_t id; (id = slot_walk_next(store, &walk)) != INDEX_NONE;)
-        if (!visit(context, shown(store, id, &space)))
-            return false;
-    return true;
+    STORE_BRIEFS_FOREACH (assignment, store, .slot = slot)
+        if (!visit(context, assignment))
+            return;
 }
 
 void store_each_assignment_of(const struct store *store, const uint8_t workload_uid[static 16],
                               store_assignment_visit visit, void *context)
 {
-    (void)each_assignment(store, slot_walk_begin(store, workload_uid, 0, UINT32_MAX), visit,
-                          context);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload_uid)
+        if (!visit(context, assignment))
+            return;
 }
 
 void store_each_assignment_of_slot(const struct store *store, const struct wire_slot *slot,
                                    store_assignment_visit visit, void *context)
 {
-    (void)each_assignment(store,
-                          slot_walk_begin(store, slot->workload_uid, slot->ordinal, slot->ordinal),
-                          visit, context);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store, .slot = slot)
+        if (!visit(context, assignment))
+            return;
 }
 
 /* A pod's name starts with its workload's name. If that was truncated, at least this many bytes
@@ -305,49 +301,55 @@ void store_each_assignment_by_name(const struct store *store, const char *namesp
     for (uint32_t number; (number = index_get(&store->workloads_by_uid, at)) != INDEX_NONE;
          at = index_next(&store->workloads_by_uid, at)) {
         const uint8_t *uid = workload_at(store, number)->uid;
-        struct slot_walk walk = slot_walk_begin(store, uid, 0, UINT32_MAX);
-        uint32_t first = slot_walk_next(store, &walk);
-        if (first != INDEX_NONE &&
-            may_own_pod(workload_key_of(store, record_at(store, first)), namespace_name,
-                        pod_name) &&
-            !each_assignment(store, slot_walk_begin(store, uid, 0, UINT32_MAX), visit, context))
-            return;
+        uint32_t first =
+            slot_walk_next(&(struct store_assignments_walk){.store = store, .workload_uid = uid});
+        if (first == INDEX_NONE ||
+            !may_own_pod(workload_key_of(store, record_at(store, first)), namespace_name, pod_name))
+            continue;
+        STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = uid)
+            if (!visit(context, assignment))
+                return;
     }
 }
 
-/* Returns the ID of the node's next assignment from `at`, stale or not, or `INDEX_NONE`. */
-static uint32_t node_walk_next(const struct store *store, uint64_t node, struct index_at *at)
+/* Returns the ID of the node's next assignment, stale or not, or `INDEX_NONE`. */
+static uint32_t node_walk_next(struct store_assignments_walk *walk)
 {
-    uint32_t id;
-    while ((id = index_get(&store->records_by_node, *at)) != INDEX_NONE) {
-        const struct record *record = record_at(store, id);
+    const struct index *index = &walk->store->records_by_node;
+    const struct record_probe probe = {.node = walk->node, .kind = RECORD_ASSIGNMENT};
+    if (!walk->position.has_begun)
+        walk->position = index_begin(index, index_lower(index, &probe));
+    for (uint32_t id; (id = index_step(index, &walk->position)) != INDEX_NONE;) {
+        const struct record *record = record_at(walk->store, id);
         if (record->kind != RECORD_ASSIGNMENT ||
-            node_id(record_node_at(store, record->node)) != node)
-            return INDEX_NONE;
-        *at = index_next(&store->records_by_node, *at);
+            node_id(record_node_at(walk->store, record->node)) != walk->node)
+            break;
         if (!record->tombstone)
             return id;
     }
     return INDEX_NONE;
 }
 
+const struct wire_assignment *store_next_of_node(struct store_assignments_walk *walk)
+{
+    const uint32_t id = node_walk_next(walk);
+    return id != INDEX_NONE ? record_reader_assignment_transient(walk->store, id, &walk->assignment)
+                            : NULL;
+}
+
 void store_each_assignment_of_node(const struct store *store, uint64_t node,
                                    store_assignment_visit visit, void *context)
 {
-    struct wire_assignment space;
-    struct record_probe probe = {.node = node, .kind = RECORD_ASSIGNMENT};
-    struct index_at at = index_lower(&store->records_by_node, &probe);
-    for (uint32_t id; (id = node_walk_next(store, node, &at)) != INDEX_NONE;)
-        if (!visit(context, record_reader_assignment_transient(store, id, &space)))
+    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, node)
+        if (!visit(context, assignment))
             return;
 }
 
 void store_each_workload_of_node(const struct store *store, uint64_t node,
                                  store_workload_visit visit, void *context)
 {
-    struct record_probe probe = {.node = node, .kind = RECORD_ASSIGNMENT};
-    struct index_at at = index_lower(&store->records_by_node, &probe);
-    for (uint32_t id; (id = node_walk_next(store, node, &at)) != INDEX_NONE;)
+    struct store_assignments_walk walk = {.store = store, .node = node};
+    for (uint32_t id; (id = node_walk_next(&walk)) != INDEX_NONE;)
         visit(context, workload_at(store, record_at(store, id)->workload)->uid);
 }
 

@@ -6,7 +6,7 @@
 #include "base/memo.h"
 #include "store/store.h"
 
-/* One version of an object. The layout must match `struct core_object`. */
+/* One version of an object. */
 struct store_object {
     const char *key;
     uint8_t uid[16];
@@ -14,7 +14,8 @@ struct store_object {
     uint64_t generation;
     wall_ms_t created_wall_ms;
     struct bytes body; /* Canonical JSON; empty for a tombstone. */
-    struct memo *memo; /* What has been decoded from `body`; see `store_trim_memos`. */
+    /* What has been decoded from `body` (KUBE_OF). A view of any other bytes needs its own. */
+    struct memo *memo;
 };
 
 /* ---- Local writes */
