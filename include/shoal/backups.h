@@ -22,12 +22,12 @@ struct core_backup {
 
 void core_backup_of_cluster(const struct core *core, struct core_backup *ret_backup);
 /* Returns what identifies the backups of a PVC, also before it is bound. */
-uint64_t core_backup_subject(const struct core_object *pvc);
+uint64_t core_backup_subject(const struct store_object *pvc);
 /* Returns false if the PVC is not bound to a volume that Shoal provisioned. */
-bool core_backup_of_volume(const struct core *core, const struct core_object *pvc,
+bool core_backup_of_volume(const struct core *core, const struct store_object *pvc,
                            struct core_backup *ret_backup);
 /* Returns true if the object is the record of a volume whose PVC no longer exists. */
-bool core_backup_record_is_stale(const struct core *core, const struct core_object *record);
+bool core_backup_record_is_stale(const struct core *core, const struct store_object *record);
 
 /* Returns true if an unbound PVC may get its data on `node`; otherwise appends the reason to `why`.
  * Considers the node selectors, tolerations and other volumes of every pod template that mounts the

@@ -355,10 +355,10 @@ const struct store *core_store(const struct core *core);
 const struct store_object *core_get(const struct core *core, const char *key);
 
 /* Returns false if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */
-bool core_object(const struct core *core, const char *key, struct core_object *ret_object);
+bool core_object(const struct core *core, const char *key, struct store_object *ret_object);
 /* Visits the objects whose keys start with `prefix` ("" for all), in key order. The callback
  * returns false to stop. */
-typedef bool (*core_object_visit)(void *context, const struct core_object *object);
+typedef bool (*core_object_visit)(void *context, const struct store_object *object);
 void core_each_object(const struct core *core, const char *prefix, core_object_visit visit,
                       void *context);
 /* Like `core_each_object`, but starts after the key `after`; "" starts at the beginning. */
@@ -367,13 +367,13 @@ void core_each_object_after(const struct core *core, const char *prefix, const c
 /* Returns the resourceVersion that clients see: the object's version, or a later one if its
  * assignments have changed since (store/revision.h). A write may use either as its precondition.
  * O(log n). */
-uint64_t core_revision(const struct core *core, const struct core_object *object);
+uint64_t core_revision(const struct core *core, const struct store_object *object);
 /* Returns a revision that is greater than `above` but still refers to the same version as
  * `revision`. Use it for a change that has no revision of its own. */
 uint64_t core_revision_raise(uint64_t revision, uint64_t above);
 /* Visits the object's past versions, including those that lost a conflict, newest first. `lost` is
  * true if the version was replaced by a writer that had not seen it. */
-typedef bool (*core_version_visit)(void *context, const struct core_object *object, bool lost);
+typedef bool (*core_version_visit)(void *context, const struct store_object *object, bool lost);
 void core_each_version(const struct core *core, const char *key, core_version_visit visit,
                        void *context);
 /* Returns true if this node believes that it has caught up with its peers. False briefly after a
@@ -482,7 +482,7 @@ typedef bool (*core_assignment_visit)(void *context, const struct wire_assignmen
 void core_each_assignment(const struct core *core, core_assignment_visit visit, void *context);
 void core_each_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
                              core_assignment_visit visit, void *context);
-void core_each_assignment_after(const struct core *core, const struct core_assignment_cursor *place,
+void core_each_assignment_after(const struct core *core, const struct store_assignment_cursor *place,
                                 core_assignment_visit visit, void *context);
 void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
                                   core_assignment_visit visit, void *context);

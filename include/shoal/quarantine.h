@@ -76,7 +76,7 @@ uint64_t core_hidden_count(const struct core *core);
 
 /* Like `core_object` and `core_each_object_after`, but including quarantined objects, so that they
  * can be shown, edited and deleted. Such a body may only be parsed as JSON. */
-bool core_raw_object(const struct core *core, const char *key, struct core_object *ret_object);
+bool core_raw_object(const struct core *core, const char *key, struct store_object *ret_object);
 void core_each_raw_object_after(const struct core *core, const char *prefix, const char *after,
                                 core_object_visit visit, void *context);
 

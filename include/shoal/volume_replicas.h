@@ -7,15 +7,15 @@
 #include "shoal/core.h"
 
 /* Decodes the settings of the PVC `claim` and of its StorageClass. */
-void core_volume_policy(const struct core *core, const struct core_object *claim,
+void core_volume_policy(const struct core *core, const struct store_object *claim,
                         struct model_volume_policy *ret_policy);
 /* Reads which nodes should keep a replica of the PVC `claim`. Returns false if it is not
  * replicated. */
-bool core_volume_replication(const struct core *core, const struct core_object *claim,
+bool core_volume_replication(const struct core *core, const struct store_object *claim,
                              struct model_replication *ret_replication);
 /* Returns true if a node that is up has an orphaned volume with later data than the binding of the
  * PVC `claim`. Then appends a sentence with the command that adopts the newest one. */
-bool core_volume_has_newer_orphan(struct core *core, const struct core_object *claim,
+bool core_volume_has_newer_orphan(struct core *core, const struct store_object *claim,
                                   struct buf *advice);
 
 /* How long a stopping agent waits while the release is pending. On slow disks, a write that is

@@ -124,7 +124,7 @@ static void reconcile_node(struct agent *agent)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     if (agent->csi_node->is_writing || !model_key_set(&key, MODEL_KIND_CSINODE, "", agent->name))
         return;
     json_auto_t *stored = core_object(agent->core, model_key_format(&key, text), &object)

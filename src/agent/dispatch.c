@@ -56,7 +56,7 @@ static const struct dependents {
 
 static void update_challenges(struct agent *agent, const char *order_key)
 {
-    struct core_object order;
+    struct store_object order;
     struct acme_subject subject;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key ingress;

@@ -199,7 +199,7 @@ static struct bytes text_of(const char *text)
 static void roll_uid(const struct game *game, struct dice *dice, const char *key,
                      uint8_t uid[static 16])
 {
-    struct core_object object;
+    struct store_object object;
     uint8_t choice = roll(dice, 4);
     memset(uid, 0x40 + choice, 16);
     if (choice < 2 && core_object(game->core, key, &object))
@@ -208,7 +208,7 @@ static void roll_uid(const struct game *game, struct dice *dice, const char *key
 
 static uint64_t roll_hlc(const struct game *game, struct dice *dice)
 {
-    struct core_object object;
+    struct store_object object;
     uint8_t choice = roll(dice, 8);
     if (choice < 4 && core_object(game->core, WEB_KEY, &object))
         return object.version.hlc;

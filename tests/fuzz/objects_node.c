@@ -409,7 +409,7 @@ static bool serve_service(void *context, const struct service *service)
     return json_object_set_new(context, object, json_null()) == 0;
 }
 
-static bool serve_ingress(void *context, const struct core_object *object)
+static bool serve_ingress(void *context, const struct store_object *object)
 {
     struct buf frames = BUF_INIT;
     table_entries_of_ingress(&node.agent, object->key, &frames);

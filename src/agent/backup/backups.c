@@ -114,7 +114,7 @@ static void consider(const struct slice *slice, const struct core_backup *backup
     memcpy(pass->claim, record->claim, sizeof(pass->claim));
 }
 
-static bool consider_pvc(void *context, const struct core_object *pvc)
+static bool consider_pvc(void *context, const struct store_object *pvc)
 {
     struct slice *slice = context;
     struct backup_pass *pass = &slice->agent->backups->pass;
@@ -127,7 +127,7 @@ static bool consider_pvc(void *context, const struct core_object *pvc)
 
 /* ---- The records of deleted PVCs. Their backups stay in the storage. */
 
-static bool find_stale(void *context, const struct core_object *record)
+static bool find_stale(void *context, const struct store_object *record)
 {
     struct slice *slice = context;
     (void)snprintf(slice->agent->backups->swept, MODEL_KEY_TEXT_BYTES_MAX, "%s", record->key);

@@ -57,7 +57,7 @@ static bool find_data(const struct agent *agent, const char *claim, struct buf *
 static bool find_backup(const struct agent *agent, const char *claim,
                         struct core_backup *ret_backup)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     if (claim[0] == '\0')
         core_backup_of_cluster(agent->core, ret_backup);
     else if (!core_object(agent->core, claim, &pvc) ||
@@ -217,7 +217,7 @@ static void add_task(struct batch *batch, const struct core_backup *backup,
                      enum model_backup_task kind)
 {
     struct backup_task *task = &batch->tasks[batch->count++];
-    struct core_object pvc;
+    struct store_object pvc;
     *task = (struct backup_task){.agent = batch->agent,
                                  .plan = &batch->plan,
                                  .cancelled = &batch->cancelled,
@@ -252,7 +252,7 @@ static bool note_mounts(void *context, const struct runtime_pod *pod)
     return true;
 }
 
-static bool add_companion(void *context, const struct core_object *pvc)
+static bool add_companion(void *context, const struct store_object *pvc)
 {
     struct companions *companions = context;
     struct batch *batch = companions->batch;

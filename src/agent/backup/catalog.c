@@ -112,7 +112,7 @@ static int list(struct operation *operation, struct target *target, struct error
 /* With "existing", selects the newest backup of the PVC that now has the name. */
 static int prepare_list(struct operation *operation, struct error *error)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     if (!field_true(operation->request, "existing"))
         return 0;
     if (!core_object(operation->agent->core, field_text(operation->request, "claim"), &pvc))

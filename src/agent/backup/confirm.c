@@ -31,7 +31,7 @@ static void advance(void *owner, void *argument)
     struct inquiry *inquiry = argument;
     struct backups *backups = agent->backups;
     const char *claim = inquiry->backup->record.claim;
-    struct core_object pvc;
+    struct store_object pvc;
     if (backups->reads_binding || (backups->inquiry != NULL && backups->inquiry != inquiry))
         return;
     if (inquiry->has_asked) {

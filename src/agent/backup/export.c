@@ -47,7 +47,7 @@ static void append_json(struct buf *lines, const json_t *json, size_t omitted_by
 static bool retains(const struct agent *agent, const char *volume)
 {
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", volume) ||
         !core_object(agent->core, model_key_format(&key, text), &object))
@@ -58,11 +58,11 @@ static bool retains(const struct agent *agent, const char *volume)
 }
 
 /* Returns the name of the existing volume that the PVC has reserved, or NULL. */
-static const char *find_reserved(const struct agent *agent, const struct core_object *pvc,
+static const char *find_reserved(const struct agent *agent, const struct store_object *pvc,
                                  char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], own[MODEL_NAME_CHARS_MAX + 1];
-    struct core_object reservation;
+    struct store_object reservation;
     model_binding_volume_name(pvc->uid, own);
     const bool has_reserved = model_reservation_key(pvc->key, pvc->uid, key) &&
                               core_object(agent->core, key, &reservation) &&
@@ -70,7 +70,7 @@ static const char *find_reserved(const struct agent *agent, const struct core_ob
     return has_reserved && strcmp(ret_name, own) != 0 ? ret_name : NULL;
 }
 
-static json_t *describe_volume(const struct agent *agent, const struct core_object *object)
+static json_t *describe_volume(const struct agent *agent, const struct store_object *object)
 {
     struct bound_pvc bound;
     struct core_backup backup;
@@ -89,7 +89,7 @@ static json_t *describe_volume(const struct agent *agent, const struct core_obje
     return json;
 }
 
-static json_t *open_secret(const struct slice *slice, const struct core_object *object,
+static json_t *open_secret(const struct slice *slice, const struct store_object *object,
                            json_t *line)
 {
     struct error ignored = ERROR_INIT;
@@ -102,7 +102,7 @@ static json_t *open_secret(const struct slice *slice, const struct core_object *
 }
 
 static void add_object(struct slice *slice, const struct model_kind_info *kind,
-                       const struct core_object *object)
+                       const struct store_object *object)
 {
     char uid[MODEL_UID_TEXT_BYTES];
     bool is_claim = model_backup_is_claim(kind);
@@ -138,7 +138,7 @@ static void add_image(struct slice *slice, const struct loaded_image *image)
     }
 }
 
-static void add_status(struct slice *slice, const struct core_object *status)
+static void add_status(struct slice *slice, const struct store_object *status)
 {
     char subject[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_status_subject(status->body, subject) ||
@@ -164,14 +164,14 @@ static void add_entry(struct slice *slice, json_t *line, const char *type, struc
     json_decref(line);
 }
 
-static void add_credential(struct slice *slice, const struct core_object *credential)
+static void add_credential(struct slice *slice, const struct store_object *credential)
 {
     add_entry(slice, json_object(), MODEL_ENTRY_CREDENTIAL,
               bytes_of_string(credential->key + strlen(ACCESS_PREFIX)),
               model_body_parse(credential->body));
 }
 
-static void add_receiver(struct slice *slice, const struct core_object *receiver)
+static void add_receiver(struct slice *slice, const struct store_object *receiver)
 {
     json_t *line = json_object();
     add_entry(slice, line, MODEL_ENTRY_RECEIVER,
@@ -187,7 +187,7 @@ static bool add_node(void *context, const struct core_member *member)
     return true;
 }
 
-static bool visit(void *context, const struct core_object *object)
+static bool visit(void *context, const struct store_object *object)
 {
     struct slice *slice = context;
     const struct model_kind_info *kind = model_key_kind(object->key);

@@ -42,7 +42,7 @@ static void on_labels_deleted(void *user, enum error_code code, const char *mess
 void restore_labels(struct agent *agent)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     (void)snprintf(key, sizeof(key), MODEL_BACKUP_NODE_PREFIX "%s", agent->name);
     if (!core_object(agent->core, key, &object))
         return;

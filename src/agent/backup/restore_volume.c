@@ -12,7 +12,7 @@
 #include "volumes/pvc_storage.h"
 #include "volumes/volume_reservation.h"
 
-static bool adopts(const struct core_object *pvc)
+static bool adopts(const struct store_object *pvc)
 {
     struct model_claim claim = {.adopts = false};
     bool result = model_claim_decode(pvc->body, &claim) && claim.adopts;
@@ -27,7 +27,7 @@ static int prepare(struct operation *operation, struct error *error)
     const char *key = field_text(operation->request, "claim");
     char volume[MODEL_NAME_CHARS_MAX + 1];
     struct bound_pvc bound;
-    struct core_object pvc;
+    struct store_object pvc;
     if (pvc_find(agent, key, &bound))
         return error_set(error, ERROR_EXISTS, "the PVC already has a volume");
     if (!core_object(agent->core, key, &pvc) || !adopts(&pvc))

@@ -27,7 +27,7 @@ static const char *const secrets[] = {"password", "accessKeyId", "secretAccessKe
 
 json_t *backup_settings_read(struct agent *agent, struct error *error)
 {
-    struct core_object object;
+    struct store_object object;
     if (!core_object(agent->core, MODEL_BACKUP_SETTINGS_KEY, &object)) {
         (void)error_set(error, ERROR_NOT_FOUND, MODEL_BACKUP_NOT_CONFIGURED);
         return NULL;

@@ -27,7 +27,7 @@ struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16]
                                struct error *error)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     const struct agent_pod *pod = agent_pod_find(agent, uid);
     /* Use the spec with which the pod started, because the object can be edited. */
     struct podspec *podspec = pod != NULL && pod->body.size_bytes > 0 &&
@@ -70,7 +70,7 @@ static void on_deleted(void *user, enum error_code code, const char *message, st
 void build_pod_delete(struct agent *agent, const uint8_t uid[static 16])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     if (!pod_object_find_standalone(agent, uid, key, &object))
         return;
     const struct core_request request = {

@@ -48,7 +48,7 @@ static void format_key(const char *name, char key[static MODEL_KEY_TEXT_BYTES_MA
     (void)model_key_format(&parts, key);
 }
 
-bool loaded_parse(const struct core_object *object, struct loaded_image *ret_image)
+bool loaded_parse(const struct store_object *object, struct loaded_image *ret_image)
 {
     if (strncmp(object->key, KEY_PREFIX, strlen(KEY_PREFIX)) != 0)
         return false;
@@ -80,7 +80,7 @@ bool loaded_parse(const struct core_object *object, struct loaded_image *ret_ima
 bool loaded_find(struct agent *agent, const struct image_reference *reference,
                  struct loaded_image *ret_image)
 {
-    struct core_object object;
+    struct store_object object;
     char name[IMAGE_REFERENCE_BYTES_MAX];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (reference->name[0] == '\0')
@@ -100,7 +100,7 @@ struct visitor {
     void *context;
 };
 
-static bool visit_object(void *context, const struct core_object *object)
+static bool visit_object(void *context, const struct store_object *object)
 {
     const struct visitor *visitor = context;
     struct loaded_image image;
@@ -123,7 +123,7 @@ bool loaded_namespace_exists(struct agent *agent, const char *namespace_name, js
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     bool is_stored = model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name) &&
                      core_raw_object(agent->core, model_key_format(&key, text), &object);
     bool is_builtin = namespace_is_builtin(namespace_name);
@@ -319,7 +319,7 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
 void loaded_adopt(struct agent *agent, const char *name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     format_key(name, key);
     if (!core_object(agent->core, key, &object))
         return;
@@ -338,7 +338,7 @@ void loaded_adopt(struct agent *agent, const char *name)
 
 /* ---- Keeping replicas */
 
-static bool keep(void *context, const struct core_object *object)
+static bool keep(void *context, const struct store_object *object)
 {
     struct agent *agent = context;
     struct loaded_image image;

@@ -11,7 +11,7 @@
 #include "image/reference.h"
 
 struct agent;
-struct core_object;
+struct store_object;
 
 #define LOADED_REPLICAS_MAX 3
 
@@ -27,7 +27,7 @@ struct loaded_image {
 };
 
 /* Returns false unless the object, which any node may have written, is a valid LoadedImage. */
-bool loaded_parse(const struct core_object *object, struct loaded_image *ret_image);
+bool loaded_parse(const struct store_object *object, struct loaded_image *ret_image);
 /* Looks up a loaded image by name. Returns false if there is none. */
 bool loaded_find(struct agent *agent, const struct image_reference *reference,
                  struct loaded_image *ret_image);

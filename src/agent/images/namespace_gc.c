@@ -64,7 +64,7 @@ static bool check_pod(void *context, const struct wire_assignment *pod)
     return !search->found;
 }
 
-static bool check_object(void *context, const struct core_object *object)
+static bool check_object(void *context, const struct store_object *object)
 {
     struct search *search = context;
     if (check_text(search, object->body))

@@ -68,7 +68,7 @@ static void search_history(const struct agent *agent, const struct search *searc
 {
     const struct wire_assignment *own = search->own;
     struct model_key workload, revision;
-    struct core_object object;
+    struct store_object object;
     struct model_owner owners[MODEL_OWNERS_MAX];
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text), "%.*s", (int)own->workload_key.size_bytes,

@@ -22,7 +22,7 @@
 
 bool prefetch_image_has_workload(const struct agent *agent, const struct prefetch_image *image)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(agent->core, image->workload_key, &object);
 }
 

@@ -83,7 +83,7 @@ static void add_body(struct image_strings *wanted, struct bytes body)
     add_digests(wanted, body);
 }
 
-static bool add_version(void *context, const struct core_object *object, bool lost)
+static bool add_version(void *context, const struct store_object *object, bool lost)
 {
     struct prune *prune = context;
     (void)lost;
@@ -91,7 +91,7 @@ static bool add_version(void *context, const struct core_object *object, bool lo
     return true;
 }
 
-static bool add_object(void *context, const struct core_object *object)
+static bool add_object(void *context, const struct store_object *object)
 {
     struct prune *prune = context;
     add_body(&prune->wanted, object->body);

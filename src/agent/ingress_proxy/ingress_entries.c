@@ -249,7 +249,7 @@ static void put_challenges(struct agent *agent, const struct model_ingress *ingr
 
 void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *frames)
 {
-    struct core_object object;
+    struct store_object object;
     struct model_ingress ingress;
     struct arena arena;
     const struct services *services = core_services(agent->core);

@@ -162,7 +162,7 @@ static bool check_canary(void *user, const char *ingress, uint64_t requests_coun
     struct agent *agent = user;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[2 * MODEL_KEY_TEXT_BYTES_MAX];
     const struct canary_errors errors = {key, requests_count, failed_count};
-    struct core_object object;
+    struct store_object object;
     (void)snprintf(key, sizeof(key), "%s%s", model_key_prefix(&model_kind_ingress, NULL, prefix),
                    ingress);
     agent_step(agent, &(struct event){.kind = EVENT_CANARY, .canary = &errors});
@@ -320,7 +320,7 @@ static void mark_ingress(struct ingress_proxy *ingress_proxy, const char *text)
     runtime_start_ingress_proxy(ingress_proxy->agent->runtime);
 }
 
-static bool visit_ingress(void *context, const struct core_object *object)
+static bool visit_ingress(void *context, const struct store_object *object)
 {
     mark_ingress(context, object->key);
     return true;
@@ -346,7 +346,7 @@ static void each_ingress(const struct agent *agent, const char *namespace_name,
                      visit, context);
 }
 
-static bool note_ingress(void *context, const struct core_object *object)
+static bool note_ingress(void *context, const struct store_object *object)
 {
     (void)object;
     *(bool *)context = true;

@@ -21,7 +21,7 @@ static uint32_t request_limit_of(const struct core *core, const struct service *
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t key = BUF_INIT;
-    struct core_object object;
+    struct store_object object;
     buf_printf(&key, "%s%s", model_key_prefix(&model_kind_service, service->namespace_name, prefix),
                service->name);
     if (service->spec == NULL || !core_object(core, buf_text(&key), &object))

@@ -143,7 +143,7 @@ struct address_list {
     size_t count;
 };
 
-static bool add_pool(void *context, const struct core_object *object)
+static bool add_pool(void *context, const struct store_object *object)
 {
     struct address_list *list = context;
     struct model_address_pool pool;

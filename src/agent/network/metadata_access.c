@@ -18,7 +18,7 @@
 
 static bool has_metadata_label(const struct agent *agent, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     json_auto_t *json =
         core_object(agent->core, key, &object) ? model_body_parse(object.body) : NULL;
     return strcmp(json_text(json_object_get(field_at(json, "metadata.labels"), METADATA_LABEL)),
@@ -44,7 +44,7 @@ void metadata_access_changed(struct agent *agent, const char *key)
                    error.message);
 }
 
-static bool note_metadata_label(void *context, const struct core_object *object)
+static bool note_metadata_label(void *context, const struct store_object *object)
 {
     metadata_access_changed(context, object->key);
     return true;

@@ -86,7 +86,7 @@ static enum request_place locate(void *context, const struct address *address)
 int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     struct model_key parsed;
     void *memory;
     if (!model_key_parse(key, &parsed) || !core_object(agent->core, key, &object))

@@ -106,7 +106,7 @@ static void report(const struct policy_feed *feed, const struct policy_namespace
     char key_text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct agent *agent = feed->agent;
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     buf_auto_t message = BUF_INIT;
     bool isolated = feed->error.code == ERROR_NONE;
     if (!model_key_set(&key, MODEL_KIND_NETWORKPOLICY, namespace_policy->name,

@@ -57,7 +57,7 @@ static bool shows_trust(struct bytes body)
 void port_watch_changed(struct agent *agent, const char *key)
 {
     struct port_watch *watch = agent->network->ports;
-    struct core_object object;
+    struct store_object object;
     if (watch == NULL || !string_has_prefix(key, NAMESPACES_PREFIX))
         return;
     const char *name = key + strlen(NAMESPACES_PREFIX);
@@ -94,14 +94,14 @@ int port_watch_check(struct agent *agent, const struct model_pod *spec, struct e
     return 0;
 }
 
-static bool note_trust(void *context, const struct core_object *object)
+static bool note_trust(void *context, const struct store_object *object)
 {
     port_watch_changed(context, object->key);
     return true;
 }
 
 /* Canonical JSON has one spelling of the key. */
-static bool note_declared_ports(void *context, const struct core_object *object)
+static bool note_declared_ports(void *context, const struct store_object *object)
 {
     static const char key[] = "\"hostPort\":";
     struct podnet_declared *declared = context;

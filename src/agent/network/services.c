@@ -201,7 +201,7 @@ static bool allows_host_ports(const struct agent *agent, const char *namespace_n
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object namespace = {.key = NULL};
+    struct store_object namespace = {.key = NULL};
     model_privileges_t forbidden = 0;
     if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name))
         (void)core_object(agent->core, model_key_format(&key, text), &namespace);

@@ -178,7 +178,7 @@ static bool may_export(const struct mlflow_export *task)
 
 void mlflow_send(struct agent *agent, const char *run_key)
 {
-    struct core_object object;
+    struct store_object object;
     struct model_key key;
     struct error ignored = ERROR_INIT;
     char progress_key[MODEL_KEY_TEXT_BYTES_MAX];

@@ -40,7 +40,7 @@ static int read_object(struct agent *agent, const struct model_pod *spec, const 
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     struct error unreadable = ERROR_INIT;
     if (!model_config_object(spec, name, &key) ||
         !core_object(agent->core, model_key_format(&key, text), &object))

@@ -293,7 +293,7 @@ static bool republish_pod(void *context, const struct runtime_pod *running)
     return true;
 }
 
-static bool find_republisher(void *context, const struct core_object *object)
+static bool find_republisher(void *context, const struct store_object *object)
 {
     bool *found = context;
     json_auto_t *driver = model_stored_parse(object->body.data, object->body.size_bytes);

@@ -7,7 +7,7 @@
 #include "podspec/pod_table.h"
 #include "runtime/runtime.h"
 
-static bool apply(void *context, const struct core_object *object)
+static bool apply(void *context, const struct store_object *object)
 {
     struct agent *agent = context;
     const struct agent_pod *pod = pod_object_of(agent, object, NULL);
@@ -27,7 +27,7 @@ static bool apply(void *context, const struct core_object *object)
 
 void pod_object_changed(struct agent *agent, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     if (core_object(agent->core, key, &object))
         (void)apply(agent, &object);
 }

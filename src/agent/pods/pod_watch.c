@@ -50,7 +50,7 @@ static struct update_fetch *update_find(struct agent *agent, const uint8_t old_u
 static void update_add(struct agent *agent, const struct pod_watch *watch)
 {
     struct update_fetch *update = MEM_NEW(struct update_fetch);
-    struct core_object workload;
+    struct store_object workload;
     memcpy(update->old_uid, watch->pod_uid, sizeof(update->old_uid));
     update->template_hash = watch->update_hash;
     if (core_object(agent->core, watch->workload_key, &workload))

@@ -29,7 +29,7 @@ static json_t *find_account(const struct agent *agent, const struct model_pod *s
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     if (!model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, spec->namespace_name,
                        spec->service_account) ||
         !core_object(agent->core, model_key_format(&key, text), &object))

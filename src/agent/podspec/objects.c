@@ -17,7 +17,7 @@
 
 json_t *configs_object(struct agent *agent, const char *key, struct error *error)
 {
-    struct core_object object;
+    struct store_object object;
     const struct model_kind_info *kind = model_key_kind(key);
     /* Fail instead of reporting a quarantined object as missing, which would delete the files of
      * optional volumes. */
@@ -83,7 +83,7 @@ static bool consider_assignment(void *context, const struct wire_assignment *ass
     return consider(context, assignment->pod_uid);
 }
 
-struct agent_pod *pod_object_of(struct agent *agent, const struct core_object *object,
+struct agent_pod *pod_object_of(struct agent *agent, const struct store_object *object,
                                 const uint8_t *pod_uid)
 {
     struct search search = {.agent = agent, .pod_uid = pod_uid};
@@ -96,7 +96,7 @@ void pod_object_read(struct agent *agent, const struct podspec_place *place,
                      struct podspec *podspec)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     struct error ignored = ERROR_INIT;
     (void)snprintf(key, sizeof(key), "%s/%s", model_kind_pod.plural, place->key);
     if (!core_object(agent->core, key, &object) ||
@@ -114,7 +114,7 @@ static void read_template(struct agent *agent, const struct wire_assignment *ass
                           const char *key, struct buf *body)
 {
     const struct agent_pod *pod = agent_pod_find(agent, assignment->pod_uid);
-    struct core_object object;
+    struct store_object object;
     if (pod != NULL && pod->body.size_bytes > 0)
         buf_append(body, pod->body.data, pod->body.size_bytes);
     else if (core_object(agent->core, key, &object) &&
@@ -154,7 +154,7 @@ struct podspec *pod_object_describe(struct agent *agent, const struct runtime_po
 
 bool pod_object_find_standalone(struct agent *agent, const uint8_t uid[static 16],
                                 char key[static MODEL_KEY_TEXT_BYTES_MAX],
-                                struct core_object *ret_object)
+                                struct store_object *ret_object)
 {
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
     if (assignment == NULL)
@@ -170,7 +170,7 @@ bool pod_object_has_build_image(struct agent *agent, const uint8_t uid[static 16
 {
     static const char image[] = "\"image\":\"" MODEL_BUILD_IMAGE "\"";
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     return pod_object_find_standalone(agent, uid, key, &object) &&
            memmem(object.body.data, object.body.size_bytes, image, strlen(image)) != NULL;
 }

@@ -37,12 +37,12 @@ struct podspec *pod_object_describe_uid(struct agent *agent, const uint8_t uid[s
 struct podspec *pod_object_describe(struct agent *agent, const struct runtime_pod *running);
 /* Returns the local pod that the object describes, or NULL. The object has the UID of that pod, or
  * is the pod's workload. */
-struct agent_pod *pod_object_of(struct agent *agent, const struct core_object *object,
+struct agent_pod *pod_object_of(struct agent *agent, const struct store_object *object,
                                 const uint8_t *pod_uid);
 /* Finds the Pod object of a pod that no workload created. */
 bool pod_object_find_standalone(struct agent *agent, const uint8_t uid[static 16],
                                 char key[static MODEL_KEY_TEXT_BYTES_MAX],
-                                struct core_object *ret_object);
+                                struct store_object *ret_object);
 bool pod_object_has_build_image(struct agent *agent, const uint8_t uid[static 16]);
 
 #endif

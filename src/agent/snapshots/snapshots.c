@@ -202,7 +202,7 @@ struct scan {
     size_t examined_count;
 };
 
-static bool visit_binding(void *context, const struct core_object *object)
+static bool visit_binding(void *context, const struct store_object *object)
 {
     struct scan *scan = context;
     struct agent *agent = scan->agent;

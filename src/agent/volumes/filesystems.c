@@ -94,7 +94,7 @@ static bool publish_capacity(const struct filesystems_pass *pass, uint64_t capac
     struct filesystems *state = pass->agent->volumes->filesystems;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object pv;
+    struct store_object pv;
     size_t size_bytes = 0;
     if (state->is_publishing || pass->agent->closing ||
         !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", pass->name) ||
@@ -314,7 +314,7 @@ static void on_pass_ended(void *context)
     mem_free(pass);
 }
 
-static bool note_any(void *context, const struct core_object *object)
+static bool note_any(void *context, const struct store_object *object)
 {
     (void)object;
     *(bool *)context = true;

@@ -24,7 +24,7 @@
 /* ---- Cluster state */
 
 static json_t *read_object(const struct agent *agent, const char *key,
-                           struct core_object *ret_object)
+                           struct store_object *ret_object)
 {
     return core_object(agent->core, key, ret_object)
                ? model_stored_parse(ret_object->body.data, ret_object->body.size_bytes)
@@ -34,7 +34,7 @@ static json_t *read_object(const struct agent *agent, const char *key,
 bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     if (!core_object(agent->core, claim_key, &ret_bound->claim) ||
         !model_binding_key(claim_key, ret_bound->claim.uid, key) ||
         !core_object(agent->core, key, &object))
@@ -44,7 +44,7 @@ bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc
     return model_binding_read(object.body, &ret_bound->binding);
 }
 
-bool pvc_of_binding(const struct agent *agent, const struct core_object *binding,
+bool pvc_of_binding(const struct agent *agent, const struct store_object *binding,
                     struct bound_pvc *ret_bound)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -89,7 +89,7 @@ void pvc_event(struct agent *agent, const char *claim_key, bool is_warning, cons
                const char *message)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    struct core_object claim;
+    struct store_object claim;
     struct model_key key;
     if (agent->api == NULL || !core_object(agent->core, claim_key, &claim) ||
         !model_key_parse(claim_key, &key))
@@ -115,7 +115,7 @@ json_t *pvc_static_volume_data(const struct agent *agent, const char *name, stru
     model_privileges_t forbidden = 0;
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     json_auto_t *volume = model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
                               ? read_object(agent, model_key_format(&key, text), &object)
                               : NULL;
@@ -187,7 +187,7 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
     return text;
 }
 
-json_t *pvc_first_manifest(const struct core_object *claim)
+json_t *pvc_first_manifest(const struct store_object *claim)
 {
     char uid[MODEL_UID_TEXT_BYTES];
     json_auto_t *json = model_stored_parse(claim->body.data, claim->body.size_bytes);

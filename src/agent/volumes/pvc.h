@@ -11,7 +11,7 @@ struct agent;
 
 /* A bound PVC. Valid until the next `core_step`. */
 struct bound_pvc {
-    struct core_object claim;
+    struct store_object claim;
     struct model_binding binding;
     wall_ms_t bound_wall_ms;
     struct wire_version version; /* Version of the binding. */
@@ -19,11 +19,11 @@ struct bound_pvc {
 
 /* Both return false unless the PVC exists and is bound. */
 bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound);
-bool pvc_of_binding(const struct agent *agent, const struct core_object *binding,
+bool pvc_of_binding(const struct agent *agent, const struct store_object *binding,
                     struct bound_pvc *ret_bound);
 /* Returns a new manifest (volume/manifest.h) for a volume that is filled before the PVC is bound.
  */
-json_t *pvc_first_manifest(const struct core_object *claim);
+json_t *pvc_first_manifest(const struct store_object *claim);
 /* Returns true if the binding's node has or had this node's name. */
 bool pvc_binding_names_this_node(const struct agent *agent, const struct bound_pvc *bound);
 /* Returns true if the PVC may have had data that this disk has no record of: it was moved or failed

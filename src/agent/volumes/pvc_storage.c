@@ -16,7 +16,7 @@
 bool pvc_storage_read(const struct agent *agent, const char *claim_key,
                       struct pvc_storage *ret_storage)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     struct model_claim claim;
     struct model_volume_policy policy;
     struct model_backup_plan backups;
@@ -37,7 +37,7 @@ struct target_search {
     const char *key;
 };
 
-static bool match_target(void *context, const struct core_object *pvc)
+static bool match_target(void *context, const struct store_object *pvc)
 {
     struct target_search *search = context;
     if (memcmp(pvc->uid, search->uid, sizeof(search->uid)) != 0)
@@ -51,7 +51,7 @@ static const char *find_target(const struct agent *agent, const char *claim_key)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct target_search search = {.key = claim_key};
-    struct core_object pvc;
+    struct store_object pvc;
     struct model_key key;
     if (!core_object(agent->core, claim_key, &pvc) || !model_key_parse(claim_key, &key))
         return claim_key;
@@ -70,7 +70,7 @@ static const char *find_target(const struct agent *agent, const char *claim_key)
 static uint64_t find_filesystem(const struct agent *agent, const char *claim_key)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     struct model_binding binding;
     buf_auto_t path = BUF_INIT;
     return core_object(agent->core, claim_key, &object) &&

@@ -67,7 +67,7 @@ bool remote_servers_find_service(const struct agent *agent, const char *name,
     char service[MODEL_NAME_CHARS_MAX + 1], namespace_name[MODEL_NAME_CHARS_MAX + 1], rest[64];
     char key_text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     struct address address;
     struct error ignored = ERROR_INIT;
     if (sscanf(name, "%253[^.].%253[^.].%63s", service, namespace_name, rest) != 3 ||

@@ -190,7 +190,7 @@ static bool find_source(const struct agent *agent, const char *source_key,
     return json_is_string(data);
 }
 
-static bool may_start(const struct agent *agent, const struct core_object *claim,
+static bool may_start(const struct agent *agent, const struct store_object *claim,
                       const struct model_key *key)
 {
     const struct clone *clone;
@@ -205,7 +205,7 @@ static bool may_start(const struct agent *agent, const struct core_object *claim
     return count < CLONES_PER_NAMESPACE_MAX;
 }
 
-static struct clone *clone_new(struct agent *agent, const struct core_object *claim,
+static struct clone *clone_new(struct agent *agent, const struct store_object *claim,
                                const char *source)
 {
     struct clone *clone = MEM_NEW(struct clone);
@@ -227,12 +227,12 @@ struct search {
 };
 
 /* Starts the clone if this node must create the PVC's volume. */
-static bool consider(void *context, const struct core_object *object)
+static bool consider(void *context, const struct store_object *object)
 {
     struct search *search = context;
     struct agent *agent = search->agent;
     char text[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
-    struct core_object binding;
+    struct store_object binding;
     struct model_claim claim;
     struct model_key key, source;
     struct bound_pvc bound;

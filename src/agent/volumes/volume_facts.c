@@ -65,7 +65,7 @@ static bool holds(const struct holder_search *search, const struct bound_pvc *bo
             strcmp(owner, bound->claim.key) == 0);
 }
 
-static bool note_holder(void *context, const struct core_object *object)
+static bool note_holder(void *context, const struct store_object *object)
 {
     struct holder_search *search = context;
     const char *name = search->inquiry->name;
@@ -75,7 +75,7 @@ static bool note_holder(void *context, const struct core_object *object)
     return !search->found;
 }
 
-static void name_holder(struct volume_manifest *manifest, const struct core_object *claim)
+static void name_holder(struct volume_manifest *manifest, const struct store_object *claim)
 {
     json_auto_t *json = model_stored_parse(claim->body.data, claim->body.size_bytes);
     (void)snprintf(manifest->pvc, sizeof(manifest->pvc), "%s", claim->key);
@@ -106,7 +106,7 @@ static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry
     struct volume_facts *facts = &inquiry->facts;
     const char *key = inquiry->manifest.pvc;
     struct bound_pvc bound;
-    struct core_object claim;
+    struct store_object claim;
     uint8_t uid[16];
     if (!model_uid_parse(inquiry->manifest.uid, uid))
         return;
@@ -140,7 +140,7 @@ static void read_policy(const struct agent *agent, struct volume_inquiry *inquir
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", inquiry->name))
         return;
     if (!core_object(agent->core, model_key_format(&key, text), &object)) {
@@ -159,7 +159,7 @@ static void publish_retain(struct agent *agent, const char *name)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     size_t size_bytes = 0;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name) ||
         !core_object(agent->core, model_key_format(&key, text), &object))

@@ -198,7 +198,7 @@ static bool review_replica(void *context, const struct replica *replica)
 
 /* Collects the bindings to this node, or to an earlier node with the same name. Runs on the event
  * loop. */
-static bool note_expected(void *context, const struct core_object *object)
+static bool note_expected(void *context, const struct store_object *object)
 {
     struct review *review = context;
     const struct agent *agent = review->agent;

@@ -63,7 +63,7 @@ static bool decode_tag(struct search *search, const struct runtime_pod *pod,
 static struct relation relation_of(struct search *search, const struct runtime_pod *pod)
 {
     struct wire_assignment tag;
-    struct core_object workload;
+    struct store_object workload;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (!decode_tag(search, pod, &tag) || tag.workload_key.size_bytes == 0)
         return (struct relation){.is_abandoned = true};
@@ -125,7 +125,7 @@ static model_access_modes_t modes_of(const struct agent *agent, const char *name
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object claim;
+    struct store_object claim;
     if (volume->kind != MODEL_VOLUME_CLAIM ||
         !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, volume->claim) ||
         !core_object(agent->core, model_key_format(&key, text), &claim))

@@ -11,7 +11,7 @@
 
 /* ---- Reading */
 
-static bool add_ban(void *context, const struct core_object *object)
+static bool add_ban(void *context, const struct store_object *object)
 {
     json_t *items = context;
     json_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
@@ -58,7 +58,7 @@ static bool match_member(void *context, const struct core_member *member)
     return true;
 }
 
-static bool match_ban(void *context, const struct core_object *object)
+static bool match_ban(void *context, const struct store_object *object)
 {
     struct search *search = context;
     json_auto_t *item = model_stored_parse(object->body.data, object->body.size_bytes);

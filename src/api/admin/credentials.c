@@ -45,7 +45,7 @@ static void set_key(const char *name, char key[static ACCESS_KEY_BYTES])
     (void)snprintf(key, ACCESS_KEY_BYTES, "%s%s", ACCESS_PREFIX, name);
 }
 
-static json_t *load(const struct core_object *object)
+static json_t *load(const struct store_object *object)
 {
     return model_stored_parse(object->body.data, object->body.size_bytes);
 }
@@ -54,7 +54,7 @@ static json_t *load(const struct core_object *object)
 static json_t *find(struct api *api, const char *name)
 {
     char key[ACCESS_KEY_BYTES];
-    struct core_object object;
+    struct store_object object;
     if (strlen(name) > ACCESS_NAME_CHARS_MAX)
         return NULL;
     set_key(name, key);
@@ -119,7 +119,7 @@ struct listing {
     json_t *items;
 };
 
-static bool add_item(void *context, const struct core_object *object)
+static bool add_item(void *context, const struct store_object *object)
 {
     struct listing *listing = context;
     json_auto_t *credential = load(object);
@@ -238,7 +238,7 @@ static bool is_obsolete(struct api *api, const char *name, const json_t *credent
            !access_has_dependents(api, &ids);
 }
 
-static bool note_expired(void *context, const struct core_object *object)
+static bool note_expired(void *context, const struct store_object *object)
 {
     struct expired *expired = context;
     json_auto_t *credential = load(object);
@@ -413,7 +413,7 @@ struct revocation {
     json_t *remaining; /* Those that the user created, and that have only the tokens of others. */
 };
 
-static bool note_dependent(void *context, const struct core_object *object)
+static bool note_dependent(void *context, const struct store_object *object)
 {
     struct revocation *revocation = context;
     const struct api_request *request = revocation->request;

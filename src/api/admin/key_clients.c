@@ -36,7 +36,7 @@ static void add_key_client(struct key_clients *clients, const char *kind,
 
 /* ---- Stored objects */
 
-static bool add_old_credential(void *context, const struct core_object *object)
+static bool add_old_credential(void *context, const struct store_object *object)
 {
     struct key_clients *clients = context;
     json_auto_t *credential = model_stored_parse(object->body.data, object->body.size_bytes);
@@ -56,7 +56,7 @@ static bool add_old_credential(void *context, const struct core_object *object)
     return true;
 }
 
-static bool add_old_secret(void *context, const struct core_object *object)
+static bool add_old_secret(void *context, const struct store_object *object)
 {
     static const char wanted[] = "kubernetes.io/service-account-token";
     struct key_clients *clients = context;

@@ -135,7 +135,7 @@ static void submit(struct api_request *request, const struct core_request *core_
 
 /* ---- The certificate authority */
 
-static bool note_ban(void *context, const struct core_object *object)
+static bool note_ban(void *context, const struct store_object *object)
 {
     wall_ms_t *last_wall_ms = context;
     wall_ms_t banned_wall_ms = object->version.hlc >> 16;

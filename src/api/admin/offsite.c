@@ -67,15 +67,15 @@ json_t *offsite_summary(struct api *api)
     return describe(api, &plan, &backup);
 }
 
-static bool has_driver(const struct core *core, const struct core_object *pvc)
+static bool has_driver(const struct core *core, const struct store_object *pvc)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object binding;
+    struct store_object binding;
     return model_binding_key(pvc->key, pvc->uid, key) && core_object(core, key, &binding) &&
            model_binding_is_external(binding.body);
 }
 
-static bool add_volume(void *context, const struct core_object *pvc)
+static bool add_volume(void *context, const struct store_object *pvc)
 {
     struct listing *listing = context;
     struct core_backup backup;
@@ -91,7 +91,7 @@ void offsite_status(struct api_request *request)
 {
     struct api *api = request->api;
     struct listing listing = {.api = api};
-    struct core_object object;
+    struct store_object object;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!read_plan(request, &listing.plan))
         return;
@@ -113,7 +113,7 @@ void offsite_status(struct api_request *request)
 bool offsite_find_claim(struct api *api, const char *key,
                         char ret_claim[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct core_object object;
+    struct store_object object;
     struct model_backup_record record;
     if (!string_has_prefix(key, MODEL_BACKUP_VOLUME_PREFIX) ||
         !core_object(api->host.core, key, &object))

@@ -31,7 +31,7 @@ static void restore_provider(struct api_request *request, bool is_recorded)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t body = BUF_INIT;
     struct error error = ERROR_INIT;
-    struct core_object current;
+    struct store_object current;
     json_auto_t *entry = entry_read(request);
     if (entry == NULL)
         return;

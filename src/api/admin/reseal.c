@@ -31,7 +31,7 @@ struct stale {
 };
 
 /* Returns false if the object can no longer be decrypted. */
-static bool reseal_object(const struct api *api, const struct core_object *object,
+static bool reseal_object(const struct api *api, const struct store_object *object,
                           struct buf *sealed)
 {
     struct error error = ERROR_INIT;
@@ -49,7 +49,7 @@ static bool reseal_object(const struct api *api, const struct core_object *objec
            vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;
 }
 
-static bool collect(void *context, const struct core_object *object)
+static bool collect(void *context, const struct store_object *object)
 {
     struct stale *stale = context;
     struct buf sealed = BUF_INIT;

@@ -13,7 +13,7 @@ static bool is_restorable(const struct model_key *key)
     return model_kind_info(key->kind)->writable;
 }
 
-static bool add_item(void *context, const struct core_object *object)
+static bool add_item(void *context, const struct store_object *object)
 {
     struct model_key key;
     (void)json_array_append_new(context,

@@ -59,7 +59,7 @@ static void add_trusted_namespace(struct trusted_listing *listing, const char *n
     add_trusted_writers(listing);
 }
 
-static bool add_stored_namespace(void *context, const struct core_object *object)
+static bool add_stored_namespace(void *context, const struct store_object *object)
 {
     const char *name = strrchr(object->key, '/') + 1;
     if (!namespace_is_builtin(name))

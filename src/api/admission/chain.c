@@ -82,7 +82,7 @@ bool admission_may_apply(struct api *api, unsigned phases,
 
 /* ---- What steps read */
 
-static bool add_version(void *context, const struct core_object *object)
+static bool add_version(void *context, const struct store_object *object)
 {
     uint64_t *fingerprint = context;
     *fingerprint = hash64_pair(hash64(object->key, strlen(object->key), *fingerprint),

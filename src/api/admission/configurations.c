@@ -64,7 +64,7 @@ void webhooks_free(struct webhooks *webhooks)
 
 /* ---- Configurations */
 
-static bool add_webhooks(void *context, const struct core_object *object)
+static bool add_webhooks(void *context, const struct store_object *object)
 {
     json_auto_t *configuration = model_body_parse(object->body);
     JSON_ARRAY_FOREACH (item, json_object_get(configuration, "webhooks")) {

@@ -179,7 +179,7 @@ static void check_privileges(const struct creation *creation, struct buf *proble
     struct api *api = creation->api;
     const char *name = creation->key.namespace_name;
     const struct bytes before = bytes_of_buf(&creation->body), after = mutated_body(creation);
-    struct core_object namespace = {.body = {.data = NULL}};
+    struct store_object namespace = {.body = {.data = NULL}};
     struct model_issues issues = {.items = NULL};
     buf_auto_t had = BUF_INIT, has = BUF_INIT, lacked = BUF_INIT, lacks = BUF_INIT;
     (void)lookup_object(api->host.core, &model_kind_namespace, "", name, &namespace);

@@ -33,7 +33,7 @@ static struct bytes body_of(const struct model_object *object)
 static struct bytes stored_body(struct api *api, const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object stored;
+    struct store_object stored;
     return core_raw_object(api->host.core, model_key_format(&object->key, key), &stored)
                ? stored.body
                : (struct bytes){.data = NULL};

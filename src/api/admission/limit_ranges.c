@@ -16,7 +16,7 @@ struct visit {
     struct model_issues *issues; /* Results of the check. */
 };
 
-static bool visit_range(void *context, const struct core_object *object)
+static bool visit_range(void *context, const struct store_object *object)
 {
     struct visit *visit = context;
     if (visit->checked != NULL && visit->object == NULL)

@@ -14,7 +14,7 @@
 /* Returns a new reference to the spec of a stored object, or NULL. */
 static json_t *stored_spec(struct api *api, const struct model_kind_info *kind, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     if (!lookup_object(api->host.core, kind, "", name, &object))
         return NULL;
     return slice_parse(slice_member(object.body, "spec"));
@@ -25,7 +25,7 @@ struct loading {
     json_t *policies; /* By name, so that bindings share them. */
 };
 
-static bool add_binding(void *context, const struct core_object *object)
+static bool add_binding(void *context, const struct store_object *object)
 {
     const struct loading *loading = context;
     json_auto_t *spec = slice_parse(slice_member(object->body, "spec"));

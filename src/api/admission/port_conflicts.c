@@ -45,7 +45,7 @@ static bool is_api_port(struct write_check *check, const struct model_host_port 
 static void check_proxy_ports(struct write_check *check)
 {
     const struct services *services = core_services(check->core);
-    struct core_object stored;
+    struct store_object stored;
     if (check->is_by_owner || !core_object(check->core, check->key, &stored))
         return;
     for (size_t i = 0; i < 2 && check->reason.size_bytes == 0; i++) {
@@ -83,7 +83,7 @@ static void check_ingress_class(struct write_check *check)
 
 static void check_gateway_object(struct write_check *check)
 {
-    struct core_object stored;
+    struct store_object stored;
     (void)core_services(check->core);
     if (core_gateway_allows(check->core, check->key, check->body, &check->reason) &&
         core_object(check->core, check->key, &stored) &&
@@ -118,7 +118,7 @@ void exposure_note_catch_all(struct api_request *request, const struct resource_
 static struct bytes body_before_write(struct api *api, const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object stored = {.key = NULL};
+    struct store_object stored = {.key = NULL};
     (void)core_raw_object(api->host.core, model_key_format(&object->key, key), &stored);
     return stored.body;
 }
@@ -239,7 +239,7 @@ static bool may_have_host_ports(struct bytes body)
 static void check_host_ports(struct write_check *check)
 {
     struct model_workload workload, stored = {.host_ports_count = 0};
-    struct core_object object;
+    struct store_object object;
     struct error ignored = ERROR_INIT;
     if (check->is_by_owner || !may_have_host_ports(check->body) ||
         model_workload_decode(check->body, &workload, &ignored) < 0)

@@ -89,7 +89,7 @@ struct refresh {
     struct extension_list before;
 };
 
-static bool add_stored(void *context, const struct core_object *object)
+static bool add_stored(void *context, const struct store_object *object)
 {
     struct refresh *refresh = context;
     struct extension *extension = NULL;

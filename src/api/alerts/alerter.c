@@ -147,7 +147,7 @@ void api_scan_problems(struct api *api)
 
 /* ---- Requests */
 
-static void send_to_receiver(struct api *api, const struct core_object *receiver, struct bytes body,
+static void send_to_receiver(struct api *api, const struct store_object *receiver, struct bytes body,
                              void (*done)(void *user, const struct error *error), void *user)
 {
     json_auto_t *json = model_stored_parse(receiver->body.data, receiver->body.size_bytes);
@@ -181,7 +181,7 @@ static void on_posted(void *user, const struct error *error)
 static void start_post(void *state)
 {
     struct post *post = state;
-    struct core_object receiver;
+    struct store_object receiver;
     if (core_object(post->api->host.core, post->key, &receiver))
         send_to_receiver(post->api, &receiver, bytes_of_buf(&post->body), on_posted, post);
     else
@@ -200,7 +200,7 @@ void api_post_alert(struct api *api, const struct effect *effect)
     work_later(api, &post->work);
 }
 
-void alerter_test(struct alerter *alerter, const struct core_object *receiver,
+void alerter_test(struct alerter *alerter, const struct store_object *receiver,
                   void (*done)(void *user, const struct error *error), void *user)
 {
     const struct api_host *host = &alerter->api->host;

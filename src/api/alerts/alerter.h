@@ -11,7 +11,7 @@ void alerter_free(struct alerter *alerter);
 void alerter_note_change(struct alerter *alerter);
 
 /* Sends a test alert to a stored receiver. Calls `done` exactly once, possibly before returning. */
-void alerter_test(struct alerter *alerter, const struct core_object *receiver,
+void alerter_test(struct alerter *alerter, const struct store_object *receiver,
                   void (*done)(void *user, const struct error *error), void *user);
 
 /* ---- receivers.c: /shoal/v1/alerts */

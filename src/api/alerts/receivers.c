@@ -28,7 +28,7 @@ struct listing {
     json_t *items;
 };
 
-static bool add_receiver(void *context, const struct core_object *receiver)
+static bool add_receiver(void *context, const struct store_object *receiver)
 {
     const struct listing *listing = context;
     struct alerts_status status;
@@ -73,7 +73,7 @@ static bool key_of(struct api_request *request, char ret_key[static ALERTS_KEY_B
 
 /* Returns false after sending an error response. */
 static bool find(struct api_request *request, char ret_key[static ALERTS_KEY_BYTES],
-                 struct core_object *ret_receiver)
+                 struct store_object *ret_receiver)
 {
     if (!key_of(request, ret_key))
         return false;
@@ -127,7 +127,7 @@ static int encode(const json_t *request, struct buf *body, struct error *error)
     return 0;
 }
 
-static bool count_receiver(void *context, const struct core_object *receiver)
+static bool count_receiver(void *context, const struct store_object *receiver)
 {
     (void)receiver;
     ++*(size_t *)context;
@@ -136,7 +136,7 @@ static bool count_receiver(void *context, const struct core_object *receiver)
 
 static int check_room(const struct core *core, const char *key, struct error *error)
 {
-    struct core_object receiver;
+    struct store_object receiver;
     size_t count = 0;
     core_each_object(core, ALERTS_RECEIVER_PREFIX, count_receiver, &count);
     if (count >= ALERTS_RECEIVERS_MAX && !core_object(core, key, &receiver))
@@ -171,7 +171,7 @@ void receivers_put(struct api_request *request)
 void receivers_delete(struct api_request *request)
 {
     char key[ALERTS_KEY_BYTES];
-    struct core_object receiver;
+    struct store_object receiver;
     if (find(request, key, &receiver))
         pending_submit(
             request, &(struct core_request){.verb = CORE_DELETE, .key = key, .ack = CORE_ACK_SHOWN},
@@ -187,7 +187,7 @@ static void restore_receiver(struct api_request *request, bool is_recorded)
     char key[ALERTS_KEY_BYTES];
     buf_auto_t url = BUF_INIT, body = BUF_INIT, sealed = BUF_INIT;
     struct error error = ERROR_INIT;
-    struct core_object current;
+    struct store_object current;
     json_auto_t *entry = key_of(request, key) ? entry_read(request) : NULL;
     if (entry == NULL)
         return;
@@ -245,7 +245,7 @@ void receivers_test(struct api_request *request)
 {
     struct api *api = request->api;
     char key[ALERTS_KEY_BYTES];
-    struct core_object receiver;
+    struct store_object receiver;
     uint64_t sender = core_alerts_sender(api->host.core);
     if (!find(request, key, &receiver))
         return;

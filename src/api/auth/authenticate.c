@@ -69,7 +69,7 @@ static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
 }
 
 /* Adds one user entry for each token of the credential. */
-static void add_users(struct api *api, const struct core_object *object,
+static void add_users(struct api *api, const struct store_object *object,
                       struct credentials *credentials)
 {
     struct token_owner user = {.role = ACCESS_NOBODY};
@@ -104,7 +104,7 @@ static void add_users(struct api *api, const struct core_object *object,
     }
 }
 
-static bool add_to_table(void *context, const struct core_object *object)
+static bool add_to_table(void *context, const struct store_object *object)
 {
     struct api *api = context;
     add_users(api, object, &api->credentials);
@@ -219,7 +219,7 @@ static bool has_current_account(struct api *api, const json_t *about)
                                        field_text(about, "serviceaccount.name"), NULL};
     const char *uid = field_text(about, "serviceaccount.uid");
     char text[MODEL_UID_TEXT_BYTES];
-    struct core_object object;
+    struct store_object object;
     if (lookup_object(api->host.core, path.kind, path.namespace_name, path.name, &object))
         return strcmp(model_uid_format(object.uid, text), uid) == 0;
     if (!implicit_exists(api, &path))
@@ -397,7 +397,7 @@ void access_find_name(struct api *api, const char *name, struct access_user *use
 {
     const char *colon = strrchr(name, ':'); /* A credential's own name has none. */
     struct credentials tokens = {.count = 0};
-    struct core_object object;
+    struct store_object object;
     char key[sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX];
     *user = (struct access_user){.role = ACCESS_NONE};
     (void)strncat(user->name, name, sizeof(user->name) - 1);

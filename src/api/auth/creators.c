@@ -33,7 +33,7 @@ static const char *namespace_uid_of(struct api *api, const json_t *credential,
                                     char text[static MODEL_UID_TEXT_BYTES])
 {
     const char *name = field_text(credential, "namespace");
-    struct core_object object;
+    struct store_object object;
     return !namespace_is_builtin(name) &&
                    lookup_object(api->host.core, &model_kind_namespace, "", name, &object)
                ? model_uid_format(object.uid, text)
@@ -59,7 +59,7 @@ struct confined_search {
     json_t *keys;
 };
 
-static bool note_confined(void *context, const struct core_object *object)
+static bool note_confined(void *context, const struct store_object *object)
 {
     struct confined_search *search = context;
     json_auto_t *credential = model_body_parse(object->body);

@@ -129,7 +129,7 @@ bool issuer_url_is_valid(const char *url)
 
 void issuer_append_url(struct api *api, struct buf *url)
 {
-    struct core_object object;
+    struct store_object object;
     json_auto_t *json =
         lookup_object(api->host.core, &model_kind_namespace, "", ISSUER_NAMESPACE, &object)
             ? model_stored_parse(object.body.data, object.body.size_bytes)

@@ -73,7 +73,7 @@ void oidc_on_change(struct api *api, struct bytes key)
 static struct oidc *current_oidc(struct api *api)
 {
     struct oidc *oidc = api->oidc;
-    struct core_object object;
+    struct store_object object;
     if (oidc->is_current)
         return oidc;
     json_auto_t *settings = core_object(api->host.core, OIDC_KEY, &object)
@@ -224,7 +224,7 @@ static void oidc_fetch(struct api *api, boot_ms_t from_boot_ms)
 boot_ms_t oidc_deadline(const struct api *api)
 {
     const struct oidc *oidc = api->oidc;
-    struct core_object object;
+    struct store_object object;
     if (!oidc->is_current && core_object(api->host.core, OIDC_KEY, &object))
         return 0;
     return oidc->settings != NULL && oidc->call == NULL ? oidc->due_boot_ms : BOOT_MS_NEVER;
@@ -348,7 +348,7 @@ void oidc_put(struct api_request *request)
 
 void oidc_delete(struct api_request *request)
 {
-    struct core_object object;
+    struct store_object object;
     if (core_object(request->api->host.core, OIDC_KEY, &object))
         pending_submit(
             request,

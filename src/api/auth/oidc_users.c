@@ -30,7 +30,7 @@ static const char *user_record_key(uint64_t first_id, char ret_key[static OIDC_U
     return ret_key;
 }
 
-static struct oidc_user user_of_record(const struct core_object *object)
+static struct oidc_user user_of_record(const struct store_object *object)
 {
     json_auto_t *record = model_body_parse(object->body);
     return (struct oidc_user){strtoull(field_text(record, "id"), NULL, 16),
@@ -41,7 +41,7 @@ struct oidc_user oidc_user_find(struct api *api, const char *name)
 {
     const uint64_t first_id = first_user_id(name);
     char key[OIDC_USER_KEY_BYTES];
-    struct core_object object;
+    struct store_object object;
     return core_object(api->host.core, user_record_key(first_id, key), &object)
                ? user_of_record(&object)
                : (struct oidc_user){.id = first_id};
@@ -50,12 +50,12 @@ struct oidc_user oidc_user_find(struct api *api, const char *name)
 bool oidc_user_is_unrevoked(struct api *api, uint64_t id)
 {
     char key[OIDC_USER_KEY_BYTES];
-    struct core_object object;
+    struct store_object object;
     return (id & OIDC_USER_FIRST_BIT) != 0 &&
            !core_object(api->host.core, user_record_key(id, key), &object);
 }
 
-static bool add_user_id(void *ids, const struct core_object *object)
+static bool add_user_id(void *ids, const struct store_object *object)
 {
     keyset_set(ids, user_of_record(object).id, true);
     return true;

@@ -158,7 +158,7 @@ static struct rbac_usage rbac_usage_of_json(const json_t *json, size_t size_byte
 
 /* The rules of a ClusterRole are left to `rbac_role_find`, because they may be aggregated. */
 static struct rbac_entry *rbac_entry_read(struct rbac_index *index,
-                                          const struct core_object *object)
+                                          const struct store_object *object)
 {
     struct rbac_entry *entry = rbac_entry_add(&index->stored, object->key);
     json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
@@ -183,7 +183,7 @@ struct rbac_sync {
     struct rbac_usage usage;
 };
 
-static bool rbac_sync_object(void *context, const struct core_object *object)
+static bool rbac_sync_object(void *context, const struct store_object *object)
 {
     struct rbac_sync *sync = context;
     struct rbac_index *index = sync->api->rbac;
@@ -257,7 +257,7 @@ bool rbac_index_note(struct api *api, struct bytes key)
     return true;
 }
 
-static bool rbac_note_stored(void *context, const struct core_object *object)
+static bool rbac_note_stored(void *context, const struct store_object *object)
 {
     return rbac_index_note(context, bytes_of_string(object->key));
 }

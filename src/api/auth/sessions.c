@@ -76,7 +76,7 @@ static void session_fini(struct session *session)
 static bool session_open(struct api *api, const char *token, struct session *ret_session)
 {
     uint8_t secret[SEAL_TEXT_KEY_BYTES];
-    struct core_object object;
+    struct store_object object;
     *ret_session = (struct session){.original = BUF_INIT};
     if (!string_has_prefix(token, SESSION_TOKEN_PREFIX))
         return false;
@@ -142,7 +142,7 @@ static bool is_recent(const json_t *slot, wall_ms_t now_wall_ms)
     return now_wall_ms < started_wall_ms + RECENT_MS && started_wall_ms < now_wall_ms + RECENT_MS;
 }
 
-static bool consider_slot(void *context, const struct core_object *object)
+static bool consider_slot(void *context, const struct store_object *object)
 {
     struct choice *choice = context;
     json_auto_t *slot = model_stored_parse(object->body.data, object->body.size_bytes);

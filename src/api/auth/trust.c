@@ -43,7 +43,7 @@ struct trust trust_parse(struct bytes namespace_body)
 struct trust trust_of(struct api *api, const char *namespace_name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     (void)snprintf(key, sizeof(key), "namespaces//%s", namespace_name);
     return core_raw_object(api->host.core, key, &object) ? trust_parse(object.body)
                                                          : (struct trust){.usage = USED_BY_NOBODY};
@@ -130,7 +130,7 @@ static bool find_root_pod(void *context, const struct wire_assignment *assignmen
     return search->found->size_bytes == 0;
 }
 
-static bool find_root_workload(void *context, const struct core_object *object)
+static bool find_root_workload(void *context, const struct store_object *object)
 {
     const struct trust_search *search = context;
     const struct model_kind_info *kind = model_key_kind(object->key);
@@ -181,7 +181,7 @@ void trust_on_change(struct api *api, struct bytes key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
-    struct core_object object;
+    struct store_object object;
     buf_auto_t found = BUF_INIT;
     if (bytes_have_prefix(key, "clusterrole")) /* It may be a grant. */
         (void)json_object_clear(api->root_workloads);
@@ -213,7 +213,7 @@ struct account_search {
     bool is_found;
 };
 
-static bool find_account_workload(void *context, const struct core_object *object)
+static bool find_account_workload(void *context, const struct store_object *object)
 {
     struct account_search *search = context;
     char name[MODEL_KEY_TEXT_BYTES_MAX];
@@ -262,7 +262,7 @@ static void find_bound_tenant(void *context, struct rbac_subject subject, const 
         buf_printf(search->found, "%.200s, through %s", subject.name, binding);
 }
 
-static bool find_tenant_credential(void *context, const struct core_object *object)
+static bool find_tenant_credential(void *context, const struct store_object *object)
 {
     const struct trust_search *search = context;
     char scope[MODEL_NAMESPACE_CHARS_MAX + 1], role[8];

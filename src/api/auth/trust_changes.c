@@ -90,7 +90,7 @@ static void submit_usage(struct api *api, const char *name, enum trust_usage usa
                          void *user)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object stored = {.key = NULL};
+    struct store_object stored = {.key = NULL};
     struct core_request write = {
         .verb = CORE_APPLY, .key = key, .commit = CORE_COMMIT_COORDINATED, .has_base = true};
     json_auto_t *implicit = implicit_namespace_metadata(api, name);
@@ -122,7 +122,7 @@ void trust_store(struct api_request *request)
                  request_await(request, true));
 }
 
-static bool note_scope(void *names, const struct core_object *object)
+static bool note_scope(void *names, const struct store_object *object)
 {
     struct model_key key;
     if (model_key_parse(object->key, &key) ||
@@ -169,7 +169,7 @@ struct earlier_search {
 };
 
 /* An author is also the only trace of a tenant who left before the Namespace recorded them. */
-static bool find_author(void *context, const struct core_object *object)
+static bool find_author(void *context, const struct store_object *object)
 {
     const struct earlier_search *search = context;
     if (search->who->size_bytes == 0 &&
@@ -197,7 +197,7 @@ static void find_earlier_account(void *context, struct rbac_subject subject, con
     struct api *api = search->api;
     const struct bytes release = slice_annotation(search->body, HELM_RELEASE);
     char home[SUBJECT_HOME_BYTES];
-    struct core_object binding;
+    struct store_object binding;
     if (search->who->size_bytes > 0 || !subject_home(subject, home) ||
         !core_object(api->host.core, key, &binding) || trust_writes_everywhere(api, subject))
         return;
@@ -274,7 +274,7 @@ bool trust_allows_pods(struct api_request *request, const struct model_object *o
     const char *name = object->key.namespace_name;
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     buf_auto_t reason = BUF_INIT, options = BUF_INIT, ignored = BUF_INIT;
-    struct core_object stored;
+    struct store_object stored;
     const enum model_excess excess = trust_excess(request->api, name, body, &reason, &options);
     if (excess == MODEL_EXCESS_NONE)
         return true;

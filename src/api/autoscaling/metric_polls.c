@@ -225,7 +225,7 @@ static void start_poll(struct metric_polls *polls, const char *key, const json_t
     }
 }
 
-static bool poll_autoscaler(void *context, const struct core_object *object)
+static bool poll_autoscaler(void *context, const struct store_object *object)
 {
     struct metric_polls *polls = context;
     polls->is_paused = polls->open_count >= POLLS_MAX || !work_has_budget(polls->api);

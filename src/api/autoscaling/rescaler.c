@@ -132,11 +132,11 @@ static bool is_writing(const struct rescaler *rescaler, const struct model_key *
 }
 
 /* A decision applies only to the replica count from which it was made. */
-static void apply(struct rescaler *rescaler, const struct core_object *object,
+static void apply(struct rescaler *rescaler, const struct store_object *object,
                   const struct model_key *key, const json_t *reference)
 {
     struct autoscaled target;
-    struct core_object decision;
+    struct store_object decision;
     if (!autoscaled_find(rescaler->api, key->namespace_name, reference, &target))
         return;
     json_auto_t *spec = autoscaled_decision(rescaler->api, target.key, &decision)
@@ -152,7 +152,7 @@ static void apply(struct rescaler *rescaler, const struct core_object *object,
     json_decref(target.scale);
 }
 
-static bool visit(void *context, const struct core_object *object)
+static bool visit(void *context, const struct store_object *object)
 {
     struct rescaler *rescaler = context;
     struct model_key key;

@@ -11,14 +11,14 @@
 void custom_begin(struct api_request *request, const struct model_kind_info *kind);
 /* Completes `present_object`: prunes and defaults `json`, and converts it unless that needs a
  * webhook. `kind` may be the one that stands for objects without a definition. */
-void custom_present(struct api *api, const struct core_object *object,
+void custom_present(struct api *api, const struct store_object *object,
                     const struct model_kind_info *kind, json_t *json);
 /* Returns true if the definition has the versions in which the object and its status are stored. */
-bool custom_is_stored_in(struct api *api, const struct core_object *object,
+bool custom_is_stored_in(struct api *api, const struct store_object *object,
                          const struct model_definition *definition);
 
 /* ---- definition_status.c: hooks for `struct api_kind` and `struct status_rules` */
-json_t *definition_status(struct api *api, const struct core_object *object);
+json_t *definition_status(struct api *api, const struct store_object *object);
 json_t *definition_initial_status(const json_t *item);
 void definition_finish(struct api *api, struct model_object *object);
 bool definition_admit(struct api_request *request, const struct model_object *object);
@@ -32,6 +32,6 @@ struct stored_status {
     char api_version[MODEL_KEY_TEXT_BYTES_MAX];
 };
 void custom_set_or_remove(json_t *object, const char *name, json_t *value);
-struct stored_status custom_status_of(struct api *api, const struct core_object *object);
+struct stored_status custom_status_of(struct api *api, const struct store_object *object);
 
 #endif

@@ -26,11 +26,11 @@ static const char *storage_version(const json_t *spec)
 }
 
 /* Returns a new list. `*ret_status_hlc` is the version of the stored status, or 0. */
-static json_t *stored_versions(struct api *api, const struct core_object *object,
+static json_t *stored_versions(struct api *api, const struct store_object *object,
                                const json_t *spec, uint64_t *ret_status_hlc)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object status = {.key = NULL};
+    struct store_object status = {.key = NULL};
     const bool has_status = model_status_key_of(object->key, object->uid, key) &&
                             core_object(api->host.core, key, &status);
     *ret_status_hlc = has_status ? status.version.hlc : 0;
@@ -49,7 +49,7 @@ static json_t *stored_versions(struct api *api, const struct core_object *object
 /* The definition that a write replaces, and the one that it stores. */
 struct update {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object current;
+    struct store_object current;
     const struct model_definition *before;
     struct model_definition after;
 };
@@ -138,7 +138,7 @@ struct search {
     const char *key; /* Of an object in a version that the definition lacks, or NULL. */
 };
 
-static bool find_unreadable(void *context, const struct core_object *object)
+static bool find_unreadable(void *context, const struct store_object *object)
 {
     struct search *search = context;
     if (!custom_is_stored_in(search->api, object, search->definition))
@@ -230,7 +230,7 @@ static void add_conditions(const struct definition *definition, json_t *status)
                                 "CustomResource deletion is in progress", definition->hlc >> 16);
 }
 
-json_t *definition_status(struct api *api, const struct core_object *object)
+json_t *definition_status(struct api *api, const struct store_object *object)
 {
     const struct definition *definition = definitions_find(api, strrchr(object->key, '/') + 1);
     json_auto_t *item =

@@ -153,7 +153,7 @@ static struct definition *find_among(struct definition *const *items, size_t cou
 
 /* Returns `known` if it still describes the object, or else a new definition or NULL. */
 static struct definition *read_definition(struct definitions *definitions, struct definition *known,
-                                          const struct core_object *object)
+                                          const struct store_object *object)
 {
     const struct bytes spec = slice_member(object->body, "spec");
     const uint64_t spec_hash =
@@ -185,7 +185,7 @@ struct refresh {
     size_t before_count;
 };
 
-static bool add_stored(void *context, const struct core_object *object)
+static bool add_stored(void *context, const struct store_object *object)
 {
     const struct refresh *refresh = context;
     struct definitions *definitions = refresh->api->definitions;
@@ -352,7 +352,7 @@ void definition_drop(const struct model_kind_info *kind)
 /* A request that outlives its definition uses the schema of the current one, if there is any. */
 static struct bytes body_of(struct api *api, const struct definition *definition)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(api->host.core, definition->key, &object) ? object.body
                                                                  : (struct bytes){.data = NULL};
 }

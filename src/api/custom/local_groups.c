@@ -71,7 +71,7 @@ json_t *apiservices_local_names(struct api *api)
     return names;
 }
 
-bool apiservices_find_stored(struct api *api, const char *name, struct core_object *ret_object)
+bool apiservices_find_stored(struct api *api, const char *name, struct store_object *ret_object)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
@@ -83,7 +83,7 @@ static void note_missing(struct api *api, json_t *names, const json_t *from,
                          enum effect_change change)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     JSON_OBJECT_FOREACH (name, value, names) {
         if (json_object_get(from, name) == NULL && !apiservices_find_stored(api, name, &object) &&
             snprintf(key, sizeof(key), APISERVICES_PREFIX "%s", name) < (int)sizeof(key))

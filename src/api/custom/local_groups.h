@@ -25,7 +25,7 @@ json_t *discovery_local_groups(struct api *api);
 
 /* Returns the names of the local APIServices, as the keys of a new object. */
 json_t *apiservices_local_names(struct api *api);
-bool apiservices_find_stored(struct api *api, const char *name, struct core_object *ret_object);
+bool apiservices_find_stored(struct api *api, const char *name, struct store_object *ret_object);
 /* Reports the local APIServices that came and went with custom resources to watches. */
 void apiservices_note_definitions(struct api *api);
 

@@ -40,11 +40,11 @@ void custom_begin(struct api_request *request, const struct model_kind_info *kin
 
 /* ---- Reading */
 
-struct stored_status custom_status_of(struct api *api, const struct core_object *object)
+struct stored_status custom_status_of(struct api *api, const struct store_object *object)
 {
     struct stored_status status = {.hlc = 0};
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object stored;
+    struct store_object stored;
     if (!model_status_key_of(object->key, object->uid, key) ||
         !core_object(api->host.core, key, &stored))
         return status;
@@ -55,7 +55,7 @@ struct stored_status custom_status_of(struct api *api, const struct core_object 
     return status;
 }
 
-bool custom_is_stored_in(struct api *api, const struct core_object *object,
+bool custom_is_stored_in(struct api *api, const struct store_object *object,
                          const struct model_definition *definition)
 {
     const struct stored_status status = custom_status_of(api, object);
@@ -74,7 +74,7 @@ void custom_set_or_remove(json_t *object, const char *name, json_t *value)
 }
 
 /* As in Kubernetes, an object gets the defaults of the version in which it is stored. */
-void custom_present(struct api *api, const struct core_object *object,
+void custom_present(struct api *api, const struct store_object *object,
                     const struct model_kind_info *kind, json_t *json)
 {
     const struct stored_status status = custom_status_of(api, object);

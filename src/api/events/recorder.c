@@ -217,18 +217,18 @@ void record_member(struct api *api, uint64_t node)
 /* ---- Workloads */
 
 int64_t recorder_replicas(struct api *api, const struct model_kind_info *kind,
-                          const struct core_object *object)
+                          const struct store_object *object)
 {
     if (!kind->scalable || kind->is_custom)
         return -1;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object decision;
+    struct store_object decision;
     return model_decision_key(object->key, key) && core_object(api->host.core, key, &decision)
                ? model_effective_replicas(decision.body, object->body)
                : model_stored_replicas(object->body);
 }
 
-static void emit_workload(struct api *api, const struct core_object *object, bool warning,
+static void emit_workload(struct api *api, const struct store_object *object, bool warning,
                           const char *reason, const char *message)
 {
     struct model_key key;
@@ -249,7 +249,7 @@ static void emit_workload(struct api *api, const struct core_object *object, boo
                                                      .message = message});
 }
 
-static void emit_scaled(struct api *api, const struct core_object *object, int64_t before,
+static void emit_scaled(struct api *api, const struct store_object *object, int64_t before,
                         int64_t after)
 {
     char text[100];
@@ -261,8 +261,8 @@ static void emit_scaled(struct api *api, const struct core_object *object, int64
     emit_workload(api, object, false, "ScalingReplicaSet", text);
 }
 
-void record_created(struct api *api, const struct core_object *owner,
-                    const struct core_object *object)
+void record_created(struct api *api, const struct store_object *owner,
+                    const struct store_object *object)
 {
     struct model_key key;
     char text[MODEL_NAME_CHARS_MAX + 80];
@@ -294,7 +294,7 @@ static void follow(struct api *api, const char *key)
 
 /* Records an Event if the object needs a node port or host port that another object holds. */
 static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
-                            const struct core_object *object)
+                            const struct store_object *object)
 {
     const struct services *services = core_services(api->host.core);
     buf_auto_t text = BUF_INIT;
@@ -305,7 +305,7 @@ static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
 
 struct ingress_problems {
     struct api *api;
-    struct core_object object;
+    struct store_object object;
     const char *last_reason;
 };
 
@@ -329,7 +329,7 @@ void ingress_record_problems(struct api *api, const char *key)
 
 void api_record_event(struct api *api, const struct effect *effect)
 {
-    struct core_object object;
+    struct store_object object;
     if (core_object(api->host.core, (const char *)effect->key.data, &object))
         emit_workload(api, &object, effect->is_warning, (const char *)effect->payload.data,
                       (const char *)effect->text.data);
@@ -337,7 +337,7 @@ void api_record_event(struct api *api, const struct effect *effect)
 
 void record_stopped(struct api *api, const char *key)
 {
-    struct core_object ingress;
+    struct store_object ingress;
     char reason[512];
     if (core_object(api->host.core, key, &ingress) && ingress.version.node == relay_self(api) &&
         slice_text(slice_annotation(ingress.body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
@@ -346,7 +346,7 @@ void record_stopped(struct api *api, const char *key)
 }
 
 void record_user_write(struct api *api, const struct model_kind_info *kind,
-                       const struct core_object *object, int64_t before)
+                       const struct store_object *object, int64_t before)
 {
     if (api_kind(kind)->ports_taken != NULL)
         emit_port_taken(api, kind, object);
@@ -374,7 +374,7 @@ static void why_unscheduled(struct api *api, const uint8_t uid[static 16], char 
 static bool emit_pending(struct api *api, const char *key)
 {
     struct core *core = api->host.core;
-    struct core_object object;
+    struct store_object object;
     char reason[512] = "";
     if (core_object(core, key, &object))
         why_unscheduled(api, object.uid, reason);

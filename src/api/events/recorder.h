@@ -18,15 +18,15 @@ void record_assignment(struct api *api, struct bytes pod_uid);
 void record_member(struct api *api, uint64_t node);
 /* Returns spec.replicas of a stored workload, or -1 if it has none. */
 int64_t recorder_replicas(struct api *api, const struct model_kind_info *kind,
-                          const struct core_object *object);
+                          const struct store_object *object);
 /* Records Events for a user's write, and starts checking that the workload's pods get scheduled.
  * `before` is the previous replica count, or -1 for a new workload. */
 void record_user_write(struct api *api, const struct model_kind_info *kind,
-                       const struct core_object *object, int64_t before);
+                       const struct store_object *object, int64_t before);
 
 /* Records an Event on `owner` for its new dependent `object`, such as a CronJob's Job. */
-void record_created(struct api *api, const struct core_object *owner,
-                    const struct core_object *object);
+void record_created(struct api *api, const struct store_object *owner,
+                    const struct store_object *object);
 
 /* Records an Event if the changed Ingress is a stopped canary and this node made the change. */
 void record_stopped(struct api *api, const char *key);

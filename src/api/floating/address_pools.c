@@ -39,7 +39,7 @@ static json_t *present_address(struct api *api, const struct floating_address *a
                      is_held ? present_text(member.record->name) : NULL);
 }
 
-json_t *addresspool_status(struct api *api, const struct core_object *object)
+json_t *addresspool_status(struct api *api, const struct store_object *object)
 {
     struct model_address_pool pool;
     struct error ignored = ERROR_INIT;
@@ -98,7 +98,7 @@ struct tally {
     size_t stored_count, others_count;
 };
 
-static bool tally_pool(void *context, const struct core_object *object)
+static bool tally_pool(void *context, const struct store_object *object)
 {
     struct tally *tally = context;
     if (strcmp(object->key, tally->key) == 0)

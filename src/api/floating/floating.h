@@ -6,7 +6,7 @@
 #include "shoal/floating.h"
 
 /* ---- address_pools.c */
-json_t *addresspool_status(struct api *api, const struct core_object *object);
+json_t *addresspool_status(struct api *api, const struct store_object *object);
 bool addresspool_admit(struct api_request *request, const struct model_object *object);
 /* Appends an entry for each of the Ingresses' floating addresses to a loadBalancer.ingress list. */
 void floating_list_ingress(struct api *api, json_t *list);

@@ -60,7 +60,7 @@ static void draft_about_owners(struct history_draft *draft, const struct model_k
 {
     const struct core *core = draft->api->host.core;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct core_object object;
+    struct store_object object;
     if (kind == NULL || !lookup_object(core, kind, namespace_name, name, &object))
         return;
     for (int depth = 0; depth < HISTORY_OWNERS_MAX; depth++) {

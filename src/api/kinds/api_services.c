@@ -37,7 +37,7 @@ static json_t *local_status(wall_ms_t since_wall_ms)
     return status;
 }
 
-json_t *apiservice_status(struct api *api, const struct core_object *object)
+json_t *apiservice_status(struct api *api, const struct store_object *object)
 {
     const struct extension *extension = NULL;
     while ((extension = extensions_next(api, extension)) != NULL)
@@ -83,7 +83,7 @@ static json_t *present_local(struct api *api, const char *name)
 
 json_t *apiservices_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     (void)namespace_name;
     if (apiservices_find_stored(api, name, &object))
         return present_object(api, &object, &model_kind_apiservice);
@@ -92,7 +92,7 @@ json_t *apiservices_find(struct api *api, const char *namespace_name, const char
 
 /* ---- Lists */
 
-static bool add_name(void *names, const struct core_object *object)
+static bool add_name(void *names, const struct store_object *object)
 {
     return json_object_set_new(names, object->key + strlen(APISERVICES_PREFIX), json_true()) == 0;
 }

@@ -50,11 +50,11 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
     return true;
 }
 
-static bool is_of_rival(struct api *api, const struct core_object *autoscaler,
+static bool is_of_rival(struct api *api, const struct store_object *autoscaler,
                         struct bytes decision)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct core_object rival;
+    struct store_object rival;
     return model_owners_of(decision, owners) > 0 && strcmp(owners[0].key, autoscaler->key) != 0 &&
            model_key_kind(owners[0].key) == model_key_kind(autoscaler->key) &&
            core_object(api->host.core, owners[0].key, &rival);
@@ -76,7 +76,7 @@ static void show_limit(const char *limit, wall_ms_t since_wall_ms, json_t *statu
                             since_wall_ms);
 }
 
-static void show_decision(struct api *api, const struct core_object *decision, json_t *status)
+static void show_decision(struct api *api, const struct store_object *decision, json_t *status)
 {
     json_auto_t *json = present_body(api, decision);
     const json_t *failure = field_at(json, "spec.failure");
@@ -95,10 +95,10 @@ static void show_decision(struct api *api, const struct core_object *decision, j
  * metric has a transition time. Other conditions date from the creation of the autoscaler or of its
  * first decision. */
 static void fill_status(struct api *api, const json_t *target, const char *key,
-                        const struct core_object *autoscaler, json_t *status)
+                        const struct store_object *autoscaler, json_t *status)
 {
     const wall_ms_t created_wall_ms = autoscaler->created_wall_ms;
-    struct core_object decision;
+    struct store_object decision;
     int64_t wanted = field_number(target, "spec.replicas", 1);
     (void)json_object_set_new(status, "currentReplicas",
                               json_integer(field_number(target, "status.replicas", 0)));
@@ -123,7 +123,7 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
                                 created_wall_ms);
 }
 
-json_t *autoscaler_status(struct api *api, const struct core_object *object)
+json_t *autoscaler_status(struct api *api, const struct store_object *object)
 {
     json_t *json = present_body(api, object), *status = json_object();
     struct autoscaled target;

@@ -120,7 +120,7 @@ static json_t *rights_of(struct api *api)
 }
 
 /* Returns the cached JSON of a ClusterRole, which is valid until the object changes. */
-static json_t *clusterrole_parsed(struct api *api, const struct core_object *object)
+static json_t *clusterrole_parsed(struct api *api, const struct store_object *object)
 {
     if (json_object_get(rights_of(api), object->key) == NULL) {
         json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
@@ -142,7 +142,7 @@ struct collection {
     json_t *roles;
 };
 
-static bool collect(void *context, const struct core_object *object)
+static bool collect(void *context, const struct store_object *object)
 {
     const struct collection *collection = context;
     (void)json_array_append(collection->roles, clusterrole_parsed(collection->api, object));
@@ -218,7 +218,7 @@ void clusterroles_forget(struct api *api, const char *key)
     (void)json_object_del(api->rights, COMPUTED);
 }
 
-static bool find_stored(struct api *api, const char *name, struct core_object *ret_object)
+static bool find_stored(struct api *api, const char *name, struct store_object *ret_object)
 {
     return lookup_object(api->host.core, &model_kind_clusterrole, "", name, ret_object);
 }
@@ -226,7 +226,7 @@ static bool find_stored(struct api *api, const char *name, struct core_object *r
 bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_role)
 {
     size_t builtin = builtin_find(name);
-    struct core_object object;
+    struct store_object object;
     if (builtin == BUILTINS_COUNT && !find_stored(api, name, &object))
         return false;
     json_t *computed = computed_rules(api);
@@ -283,7 +283,7 @@ static json_t *aggregated_rules(struct api *api, const json_t *json)
                : json_array();
 }
 
-void clusterroles_enrich(struct api *api, const struct core_object *object, json_t *json)
+void clusterroles_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     (void)object;
     if (json_object_get(json, "aggregationRule") != NULL)
@@ -314,7 +314,7 @@ bool clusterroles_each(struct api *api, const char *namespace_name, struct list_
 
 json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     size_t builtin = builtin_find(name);
     (void)namespace_name;
     if (builtin < BUILTINS_COUNT)
@@ -323,7 +323,7 @@ json_t *clusterroles_find(struct api *api, const char *namespace_name, const cha
                                            : NULL;
 }
 
-static bool note_if_aggregated(void *context, const struct core_object *object)
+static bool note_if_aggregated(void *context, const struct store_object *object)
 {
     if (json_object_get(clusterrole_parsed(context, object), "aggregationRule") != NULL)
         change_note(context, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});

@@ -28,7 +28,7 @@ bool clusterroles_each(struct api *api, const char *namespace_name, struct list_
                        list_item add, void *context);
 json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name);
 bool clusterroles_is_builtin(const char *name);
-void clusterroles_enrich(struct api *api, const struct core_object *object, json_t *json);
+void clusterroles_enrich(struct api *api, const struct store_object *object, json_t *json);
 void clusterroles_note_change(struct api *api, const char *key);
 
 #endif

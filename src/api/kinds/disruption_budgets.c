@@ -44,7 +44,7 @@ static json_t *scaled_owner(struct tally *tally, const json_t *pod)
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_owner above[MODEL_OWNERS_MAX];
     struct model_key key;
-    struct core_object revision;
+    struct store_object revision;
     if (kind != NULL && kind->revision_label != NULL &&
         model_key_of(&key, kind, field_text(pod, "metadata.namespace"),
                      field_text(owner, "name")) &&
@@ -153,7 +153,7 @@ struct search {
     struct match *match;
 };
 
-static bool match_budget(void *context, const struct core_object *object)
+static bool match_budget(void *context, const struct store_object *object)
 {
     struct search *search = context;
     struct match *match = search->match;
@@ -197,7 +197,7 @@ void budget_match_fini(struct match *match)
 
 /* ---- Status */
 
-json_t *budget_status(struct api *api, const struct core_object *object)
+json_t *budget_status(struct api *api, const struct store_object *object)
 {
     struct model_budget budget;
     struct model_budget_state state = {.expected = 0};

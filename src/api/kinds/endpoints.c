@@ -131,7 +131,7 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
     char uid[MODEL_UID_TEXT_BYTES];
     uint8_t own_uid[16];
     struct model_key key;
-    struct core_object object = {.created_wall_ms = 0};
+    struct store_object object = {.created_wall_ms = 0};
     const struct model_kind_info *source =
         endpoints_are_generated(service) ? &model_kind_service : &model_kind_endpoints;
     if (is_api(service))
@@ -252,7 +252,7 @@ static json_t *slice_of(struct api *api, const struct service *service, size_t i
 /* Returns the `subsets` of the Endpoints to mirror, as text; empty if there are none. */
 static struct bytes mirrored_subsets(struct api *api, const struct service *service)
 {
-    struct core_object object;
+    struct store_object object;
     if (service == NULL || service->spec == NULL ||
         service->spec->type == MODEL_SERVICE_EXTERNAL_NAME ||
         !lookup_object(api->host.core, &model_kind_endpoints, service->namespace_name,

@@ -36,14 +36,14 @@ static const struct implicit *implicit_at(const struct resource_path *path)
 bool implicit_exists(struct api *api, const struct resource_path *path)
 {
     const struct implicit *implicit = implicit_at(path);
-    struct core_object stored;
+    struct store_object stored;
     return implicit != NULL && (implicit->read_only || !implicit_find_stored(api, path, &stored)) &&
            (!path->kind->namespaced || namespace_exists(api, path->namespace_name));
 }
 
 bool implicit_is_writable(struct api *api, const struct resource_path *path)
 {
-    struct core_object stored;
+    struct store_object stored;
     if (path->kind->defines_namespace)
         return path->name != NULL && namespace_is_builtin(path->name) &&
                !implicit_find_stored(api, path, &stored);
@@ -84,7 +84,7 @@ void implicit_note_namespace(struct api *api, const char *key, enum effect_chang
         struct resource_path path = {.kind = model_kind_info((enum model_kind)kind),
                                      .namespace_name = namespace.name};
         const struct implicit *implicit = NULL;
-        struct core_object stored;
+        struct store_object stored;
         while (path.kind->namespaced &&
                (implicit = implicit_next(path.kind, namespace.name, implicit)) != NULL) {
             path.name = implicit->name;
@@ -120,7 +120,7 @@ static void collect(struct merge *merge, const char *namespace_name)
     }
 }
 
-static bool collect_stored_namespace(void *context, const struct core_object *namespace)
+static bool collect_stored_namespace(void *context, const struct store_object *namespace)
 {
     const char *name = strrchr(namespace->key, '/') + 1;
     if (!namespace_is_builtin(name))
@@ -162,7 +162,7 @@ static bool emit_implicit(struct merge *merge, const char *last)
     return true;
 }
 
-static bool emit_stored(void *context, const struct core_object *object)
+static bool emit_stored(void *context, const struct store_object *object)
 {
     struct merge *merge = context;
     if (!emit_implicit(merge, object->key))
@@ -200,7 +200,7 @@ const struct implicit implicit_default_account = {.name = "default"};
 json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name)
 {
     const struct resource_path path = {&model_kind_serviceaccount, namespace_name, name, NULL};
-    struct core_object object;
+    struct store_object object;
     if (lookup_object(api->host.core, &model_kind_serviceaccount, namespace_name, name, &object))
         return present_object(api, &object, path.kind);
     return implicit_exists(api, &path) ? implicit_present(api, &path) : NULL;

@@ -45,11 +45,11 @@ void implicit_respond_deleted(struct api_request *request, const struct resource
 void implicit_note_namespace(struct api *api, const char *key, enum effect_change change);
 
 /* ---- root_ca.c: hooks for `struct api_kind` */
-void root_ca_enrich(struct api *api, const struct core_object *object, json_t *json);
+void root_ca_enrich(struct api *api, const struct store_object *object, json_t *json);
 bool root_ca_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 /* Formats the key of the object at `path`. Returns false if the path cannot name an object. */
 bool implicit_key_of(const struct resource_path *path, char text[static MODEL_KEY_TEXT_BYTES_MAX]);
 bool implicit_find_stored(struct api *api, const struct resource_path *path,
-                          struct core_object *ret_object);
+                          struct store_object *ret_object);
 
 #endif

@@ -21,7 +21,7 @@ bool implicit_key_of(const struct resource_path *path, char text[static MODEL_KE
 }
 
 bool implicit_find_stored(struct api *api, const struct resource_path *path,
-                          struct core_object *ret_object)
+                          struct store_object *ret_object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     return implicit_key_of(path, key) && core_raw_object(api->host.core, key, ret_object);
@@ -71,7 +71,7 @@ json_t *implicit_metadata(struct api *api, const struct resource_path *path)
 {
     const struct resource_path parent = {.kind = &model_kind_namespace,
                                          .name = path->namespace_name};
-    struct core_object namespace = {.created_wall_ms = 0};
+    struct store_object namespace = {.created_wall_ms = 0};
     char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
     /* A built-in namespace is older than its stored object, if it has one. */
     bool stored =

@@ -34,20 +34,20 @@
 /* Maximum Secrets whose keys are verified for a status. */
 #define VERIFIED_MAX 16
 
-static bool find_class(const struct core *core, const char *name, struct core_object *ret_class)
+static bool find_class(const struct core *core, const char *name, struct store_object *ret_class)
 {
     return name[0] != '\0' && lookup_object(core, &model_kind_ingressclass, "", name, ret_class);
 }
 
 bool ingress_is_served(const struct core *core, const char *class_name)
 {
-    struct core_object class;
+    struct store_object class;
     return !find_class(core, class_name, &class) || model_ingress_class_served(class.body);
 }
 
 bool ingress_is_auth_server(const struct core *core, const char *namespace_name, const char *name)
 {
-    struct core_object service;
+    struct store_object service;
     return lookup_object(core, &model_kind_service, namespace_name, name, &service) &&
            bytes_equal_string(slice_annotation(service.body, MODEL_ANNOTATION_AUTH_SERVER),
                               "\"true\"");
@@ -57,7 +57,7 @@ bool ingress_is_auth_server(const struct core *core, const char *namespace_name,
  * no IngressClass defines, but another controller may be responsible for those. */
 static bool is_own_class(const struct core *core, const char *name)
 {
-    struct core_object class;
+    struct store_object class;
     if (find_class(core, name, &class))
         return model_ingress_class_served(class.body);
     return name[0] == '\0' || strcmp(name, "shoal") == 0 || strcmp(name, "nginx") == 0;
@@ -69,7 +69,7 @@ size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[stat
     struct model_ingress_canary *canary = &ingress->canary;
     const struct model_key key = model_canary_progress_key(ingress->namespace_name, uid);
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object progress;
+    struct store_object progress;
     if (canary->steps.count == 0 || canary->stopped[0] != '\0' ||
         !core_object(core, model_key_format(&key, text), &progress))
         return 0;
@@ -232,7 +232,7 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     clear_pem(certificate);
     if (!model_key_set(&key, MODEL_KIND_SECRET, namespace_name, name) ||
         !core_object(host->core, model_key_format(&key, text), &object))
@@ -340,7 +340,7 @@ int ingress_users_read(const struct api_host *host, const struct model_ingress *
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     if (!model_key_set(&key, MODEL_KIND_SECRET, ingress->namespace_name, ingress->access.secret) ||
         !core_object(host->core, model_key_format(&key, text), &object))
         return error_set(error, ERROR_NOT_FOUND, "it does not exist");
@@ -440,7 +440,7 @@ static json_t *count_requests(struct api *api, const char *key)
 /* ---- Status */
 
 /* Returns the canary's status, or NULL if the Ingress is not a canary. */
-static json_t *canary_status(const struct core *core, const struct core_object *object,
+static json_t *canary_status(const struct core *core, const struct store_object *object,
                              struct model_ingress *ingress, struct ingress_faults *faults)
 {
     const struct model_ingress_canary *canary = &ingress->canary;
@@ -460,7 +460,7 @@ static json_t *canary_status(const struct core *core, const struct core_object *
     return json_pack("{s:I, s:I}", "weight", (json_int_t)canary->weight, "step", (json_int_t)step);
 }
 
-json_t *ingress_status(struct api *api, const struct core_object *object)
+json_t *ingress_status(struct api *api, const struct store_object *object)
 {
     struct model_ingress ingress;
     struct error error = ERROR_INIT;
@@ -477,7 +477,7 @@ json_t *ingress_status(struct api *api, const struct core_object *object)
     return json_pack("{s:{s:o*}}", "loadBalancer", "ingress", nodes);
 }
 
-void ingress_faults_find(struct api *api, const struct core_object *object,
+void ingress_faults_find(struct api *api, const struct store_object *object,
                          struct ingress_faults *ret_faults)
 {
     struct core *core = api->host.core;
@@ -524,14 +524,14 @@ static void check_conditions(const json_t *holder, struct ingress_faults *faults
             add_fault(faults, INGRESS_FAULT_SETTING, "", "%s", field_text(condition, "message"));
 }
 
-void gateway_faults_find(struct api *api, const struct core_object *object,
+void gateway_faults_find(struct api *api, const struct store_object *object,
                          struct ingress_faults *ret_faults)
 {
     const struct services *services = core_services(api->host.core);
     const struct gateway_report *report = services_gateway_report(services, object->key);
     struct ingress_faults *faults = ret_faults;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object stored;
+    struct store_object stored;
     struct model_ingress ingress;
     struct arena arena;
     size_t spent_bytes = 0;
@@ -569,7 +569,7 @@ void ingress_faults_fini(struct ingress_faults *faults)
     json_decref(faults->canary);
 }
 
-void ingress_diagnose(struct api *api, const struct core_object *object, json_t *item)
+void ingress_diagnose(struct api *api, const struct store_object *object, json_t *item)
 {
     struct ingress_faults faults;
     json_t *messages = json_array();

@@ -42,10 +42,10 @@ struct ingress_faults {
 };
 
 /* Release the result with `ingress_faults_fini`. */
-void ingress_faults_find(struct api *api, const struct core_object *object,
+void ingress_faults_find(struct api *api, const struct store_object *object,
                          struct ingress_faults *ret_faults);
 /* Likewise for a Gateway or a route. It is served if it is Shoal's. */
-void gateway_faults_find(struct api *api, const struct core_object *object,
+void gateway_faults_find(struct api *api, const struct store_object *object,
                          struct ingress_faults *ret_faults);
 void ingress_faults_fini(struct ingress_faults *faults);
 

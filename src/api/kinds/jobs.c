@@ -3,7 +3,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 
-void job_enrich(struct api *api, const struct core_object *object, json_t *json)
+void job_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     json_t *labels = field_at(json, JOB_TEMPLATE_LABELS);
     (void)api;

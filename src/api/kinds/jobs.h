@@ -6,7 +6,7 @@
 #include "resource/resource.h"
 
 /* Hooks for `struct api_kind`. */
-void job_enrich(struct api *api, const struct core_object *object, json_t *json);
+void job_enrich(struct api *api, const struct store_object *object, json_t *json);
 #define JOB_TEMPLATE_LABELS "spec.template.metadata.labels"
 
 #endif

@@ -58,18 +58,18 @@ static json_t *pending_volume_status(const json_t *item)
 }
 
 /* Only a workload's own revisions have a status, which counts their pods. */
-static json_t *controller_revision_status(struct api *api, const struct core_object *object)
+static json_t *controller_revision_status(struct api *api, const struct store_object *object)
 {
     return model_is_revision(object->key, object->body) ? workload_status(api, object) : NULL;
 }
 
-static json_t *pipelinerun_status(struct api *api, const struct core_object *object)
+static json_t *pipelinerun_status(struct api *api, const struct store_object *object)
 {
     return progress_status(api, object, MODEL_KIND_PIPELINERUNPROGRESS);
 }
 
 /* Each node reads a policy from its own store for every request, so it is always up to date. */
-static json_t *policy_status(struct api *api, const struct core_object *object)
+static json_t *policy_status(struct api *api, const struct store_object *object)
 {
     (void)api;
     return json_pack("{s:I, s:{}}", "observedGeneration", (json_int_t)object->generation,
@@ -77,7 +77,7 @@ static json_t *policy_status(struct api *api, const struct core_object *object)
 }
 
 /* The status until an attacher writes one. */
-static json_t *attachment_status(struct api *api, const struct core_object *object)
+static json_t *attachment_status(struct api *api, const struct store_object *object)
 {
     (void)api, (void)object;
     return json_pack("{s:b}", "attached", 0);

@@ -11,11 +11,11 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
 /* Builds the Pod for an assignment. Returns NULL if its workload kind is unknown. */
 json_t *pods_present(struct api *api, const struct wire_assignment *assignment);
 /* Returns true if a workload's slot or an assignment stands for the stored Pod. */
-bool pods_is_assigned(struct api *api, const struct core_object *object);
+bool pods_is_assigned(struct api *api, const struct store_object *object);
 /* Builds the Pod for a stored object. Returns NULL if it is assigned. */
-json_t *pods_present_unassigned(struct api *api, const struct core_object *object);
+json_t *pods_present_unassigned(struct api *api, const struct store_object *object);
 /* Builds the Pod for an object that has no assignment, even if that object was just deleted. */
-json_t *pods_present_object(struct api *api, const struct core_object *object);
+json_t *pods_present_object(struct api *api, const struct store_object *object);
 json_t *pods_find(struct api *api, const char *namespace_name, const char *name);
 /* Returns the spec of the version that the pod runs, or NULL if that version is no longer
  * stored. */
@@ -31,9 +31,9 @@ bool nodes_lease_serve(struct api_request *request, const struct resource_path *
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context);
 json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name);
-json_t *namespace_status(struct api *api, const struct core_object *object);
-json_t *ingress_status(struct api *api, const struct core_object *object);
-void ingress_diagnose(struct api *api, const struct core_object *object, json_t *item);
+json_t *namespace_status(struct api *api, const struct store_object *object);
+json_t *ingress_status(struct api *api, const struct store_object *object);
+void ingress_diagnose(struct api *api, const struct store_object *object, json_t *item);
 void ingress_describe_ports_taken(const struct services *services, const char *key,
                                   struct buf *text);
 json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name);
@@ -54,11 +54,11 @@ struct api_kind {
      * `object_stored` does. */
     json_t *(*unstored)(struct api *api, const struct model_key *key);
     /* Returns the status as a new reference. The hook is NULL if the kind has no status. */
-    json_t *(*status)(struct api *api, const struct core_object *object);
+    json_t *(*status)(struct api *api, const struct store_object *object);
     /* Optional. Replaces `status` for an object that only a dry run creates. */
     json_t *(*initial_status)(const json_t *item);
     /* Optional. Adds Shoal's own findings to the status of the presented `item`. */
-    void (*diagnose)(struct api *api, const struct core_object *object, json_t *item);
+    void (*diagnose)(struct api *api, const struct store_object *object, json_t *item);
     /* Optional. Sets the fields of `item` that are derived from its status. */
     void (*complete)(json_t *item);
     const struct implicit *implicit; /* Optional. See implicit.h. */
@@ -68,7 +68,7 @@ struct api_kind {
     /* Optional. Returns true for a built-in object, which is read-only. */
     bool (*is_builtin)(const char *name);
     /* Optional. Adds values that the cluster computed to `json`, the stored object. */
-    void (*enrich)(struct api *api, const struct core_object *object, json_t *json);
+    void (*enrich)(struct api *api, const struct store_object *object, json_t *json);
     bool enriches_only_implicit; /* `enrich` changes only objects with the implicit name. */
     bool needs_version;          /* A PUT must have a resourceVersion. */
     bool (*is_permanent)(const char *name); /* Optional. Permanent objects cannot be deleted. */
@@ -99,14 +99,14 @@ void priorityclasses_check(struct api_request *request, const char *name);
 /* ---- services.c: hooks for `struct api_kind` */
 void service_describe_ports_taken(const struct services *services, const char *key,
                                   struct buf *text);
-json_t *service_status(struct api *api, const struct core_object *object);
-void service_diagnose(struct api *api, const struct core_object *object, json_t *item);
-void service_enrich(struct api *api, const struct core_object *object, json_t *json);
+json_t *service_status(struct api *api, const struct store_object *object);
+void service_diagnose(struct api *api, const struct store_object *object, json_t *item);
+void service_enrich(struct api *api, const struct store_object *object, json_t *json);
 bool service_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 /* ---- autoscalers.c: hooks for `struct api_kind` */
-void scaled_enrich(struct api *api, const struct core_object *object, json_t *json);
-json_t *autoscaler_status(struct api *api, const struct core_object *object);
+void scaled_enrich(struct api *api, const struct store_object *object, json_t *json);
+json_t *autoscaler_status(struct api *api, const struct store_object *object);
 /* Returns the kind that a reference in an autoscaler names, in any version, or NULL. */
 const struct model_kind_info *autoscaler_kind_of(struct api *api, const json_t *reference,
                                                  const char *api_version_default);
@@ -119,19 +119,19 @@ struct autoscaled {
 /* Returns false if the `scaleTargetRef` names no object that can be scaled. */
 bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *reference,
                      struct autoscaled *ret_target);
-bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision);
+bool autoscaled_decision(struct api *api, const char *target, struct store_object *ret_decision);
 
 /* ---- volumes/volumes.c: hooks for `struct api_kind` */
-void pvc_enrich(struct api *api, const struct core_object *object, json_t *json);
+void pvc_enrich(struct api *api, const struct store_object *object, json_t *json);
 bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 /* Rejects a larger request unless the volume can grow. */
 bool pvc_admit(struct api_request *request, const struct model_object *object);
-json_t *pvc_status(struct api *api, const struct core_object *object);
-void volume_enrich(struct api *api, const struct core_object *object, json_t *json);
+json_t *pvc_status(struct api *api, const struct store_object *object);
+void volume_enrich(struct api *api, const struct store_object *object, json_t *json);
 bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 /* Finds the PVC that has the name and the UID in the claimRef of a PersistentVolume. */
-bool volume_find_pvc(const struct core *core, const json_t *volume, struct core_object *ret_pvc);
-json_t *volume_status(struct api *api, const struct core_object *object);
+bool volume_find_pvc(const struct core *core, const json_t *volume, struct store_object *ret_pvc);
+json_t *volume_status(struct api *api, const struct store_object *object);
 
 /* ---- endpoints_kinds.c: hooks for `struct api_kind` */
 bool endpoints_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
@@ -144,22 +144,22 @@ bool endpoints_choose(struct api_request *request, const struct resource_path *p
 bool endpointslices_choose(struct api_request *request, const struct resource_path *path,
                            json_t *json);
 /* Hooks for `struct api_kind`. */
-void namespace_enrich(struct api *api, const struct core_object *object, json_t *json);
+void namespace_enrich(struct api *api, const struct store_object *object, json_t *json);
 
 /* ---- api_services.c */
 bool apiservices_is_builtin(const char *name);
-json_t *apiservice_status(struct api *api, const struct core_object *object);
+json_t *apiservice_status(struct api *api, const struct store_object *object);
 json_t *apiservices_find(struct api *api, const char *namespace_name, const char *name);
 bool apiservices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                       list_item add, void *context);
 
 /* ---- disruption_budgets.c */
-json_t *budget_status(struct api *api, const struct core_object *object);
+json_t *budget_status(struct api *api, const struct store_object *object);
 
 /* ---- quotas.c */
 /* Checks the object against the ResourceQuotas of its namespace. Sends an error response and
  * returns false if it does not fit. */
 bool quotas_allow(struct api_request *request, const char *key, const struct model_object *object);
-json_t *quota_status(struct api *api, const struct core_object *object);
+json_t *quota_status(struct api *api, const struct store_object *object);
 
 #endif

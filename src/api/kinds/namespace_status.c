@@ -19,7 +19,7 @@ struct remaining {
     json_t *finalizers;        /* The number of objects with each finalizer. */
 };
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     struct remaining *remaining = context;
     json_auto_t *names =
@@ -86,7 +86,7 @@ static const struct {
 
 #define CONDITIONS_COUNT (sizeof(conditions) / sizeof(conditions[0]))
 
-json_t *namespace_status(struct api *api, const struct core_object *object)
+json_t *namespace_status(struct api *api, const struct store_object *object)
 {
     struct buf problems[CONDITIONS_COUNT] = {{.data = NULL}};
     if (!model_deletion_of(object->body).marked)
@@ -108,7 +108,7 @@ json_t *namespace_status(struct api *api, const struct core_object *object)
     return json_pack("{s:s, s:o}", "phase", "Terminating", "conditions", list);
 }
 
-void namespace_enrich(struct api *api, const struct core_object *object, json_t *json)
+void namespace_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     json_t *finalizers = model_namespace_finalizers(json);
     (void)api, (void)object;

@@ -13,7 +13,7 @@ static json_t *present_builtin(struct api *api, const char *name)
 
 json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     (void)namespace_name;
@@ -28,7 +28,7 @@ json_t *namespaces_find(struct api *api, const char *namespace_name, const char 
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context)
 {
-    struct core_object object;
+    struct store_object object;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     (void)namespace_name;

@@ -36,7 +36,7 @@ bool priorityclasses_each(struct api *api, const char *namespace_name, struct li
 
 json_t *priorityclasses_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     size_t builtin = model_priority_builtin_find(name);
     (void)namespace_name;
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
@@ -48,7 +48,7 @@ json_t *priorityclasses_find(struct api *api, const char *namespace_name, const 
 
 void priorityclasses_check(struct api_request *request, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     buf_auto_t warning = BUF_INIT;
     if (name[0] == '\0' || priorityclasses_is_builtin(name) ||
         lookup_object(request->api->host.core, &model_kind_priorityclass, "", name, &object))

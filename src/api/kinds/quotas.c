@@ -46,7 +46,7 @@ bool quotas_allow(struct api_request *request, const char *key, const struct mod
     return allowed;
 }
 
-json_t *quota_status(struct api *api, const struct core_object *object)
+json_t *quota_status(struct api *api, const struct store_object *object)
 {
     json_auto_t *quota = model_stored_parse(object->body.data, object->body.size_bytes);
     json_t *hard = field_at(quota, "spec.hard"), *texts = json_object();

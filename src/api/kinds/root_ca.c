@@ -66,7 +66,7 @@ static void note_config_map(struct api *api, const char *namespace_name, const c
         change_note(api, key, EFFECT_CHANGED, (struct bytes){.data = NULL});
 }
 
-static bool note_root_ca(void *api, const struct core_object *namespace)
+static bool note_root_ca(void *api, const struct store_object *namespace)
 {
     note_config_map(api, strrchr(namespace->key, '/') + 1, ROOT_CA);
     return true;
@@ -88,7 +88,7 @@ static bool is_root_ca(const json_t *object)
     return strcmp(field_text(object, "metadata.name"), ROOT_CA) == 0;
 }
 
-void root_ca_enrich(struct api *api, const struct core_object *object, json_t *json)
+void root_ca_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     (void)object;
     if (is_root_ca(json))

@@ -8,7 +8,7 @@
 #include "model/object/annotation.h"
 #include "model/object/scale_decision.h"
 
-bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision)
+bool autoscaled_decision(struct api *api, const char *target, struct store_object *ret_decision)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     return model_decision_key(target, key) && core_object(api->host.core, key, ret_decision);
@@ -19,9 +19,9 @@ void autoscaled_mark_idle(json_t *workload, json_t *count)
     model_annotate(workload, MODEL_ANNOTATION_IDLE_REPLICAS, count);
 }
 
-void scaled_enrich(struct api *api, const struct core_object *object, json_t *json)
+void scaled_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
-    struct core_object decision;
+    struct store_object decision;
     json_t *spec = json_object_get(json, "spec");
     if (!autoscaled_decision(api, object->key, &decision))
         return;
@@ -34,7 +34,7 @@ void scaled_enrich(struct api *api, const struct core_object *object, json_t *js
 
 bool autoscaled_is_idle(struct api *api, const char *key)
 {
-    struct core_object target, decision;
+    struct store_object target, decision;
     return core_object(api->host.core, key, &target) && autoscaled_decision(api, key, &decision) &&
            model_is_idle(decision.body, target.body);
 }
@@ -61,11 +61,11 @@ static bool selects_template(const struct model_pairs *selector, struct bytes wo
     return matches;
 }
 
-static bool find_idle(void *context, const struct core_object *decision)
+static bool find_idle(void *context, const struct store_object *decision)
 {
     struct idle_search *search = context;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object target;
+    struct store_object target;
     search->spent_bytes += decision->body.size_bytes;
     if (search->spent_bytes > IDLE_SEARCH_BYTES_MAX)
         return false;

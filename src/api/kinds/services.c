@@ -29,7 +29,7 @@ static const struct services *table_of(struct api *api)
 
 /* ---- Reading */
 
-void service_enrich(struct api *api, const struct core_object *object, json_t *json)
+void service_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     json_t *spec = json_object_get(json, "spec");
     json_t *metadata = json_object_get(json, "metadata");
@@ -88,7 +88,7 @@ static bool add_node(void *context, const struct core_member *member)
 
 /* Adds a condition that reports a problem. Transition times are not tracked. The time of the last
  * write is stable, and the same on all nodes. */
-static void add_problem(const struct core_object *object, json_t *status, const char *type,
+static void add_problem(const struct store_object *object, json_t *status, const char *type,
                         const char *reason, const struct buf *why)
 {
     if (why->size_bytes > 0 &&
@@ -99,7 +99,7 @@ static void add_problem(const struct core_object *object, json_t *status, const 
 
 /* Adds a condition for each reason why the Service does not work as it is configured. */
 static void add_conditions(struct api *api, const struct service *service,
-                           const struct core_object *object, json_t *status)
+                           const struct store_object *object, json_t *status)
 {
     const struct services *services = table_of(api);
     buf_auto_t why = BUF_INIT;
@@ -151,7 +151,7 @@ static bool is_target_closed(struct api *api, const struct service *service, siz
 }
 
 static void add_closed_ports(struct api *api, const struct service *service,
-                             const struct core_object *object, json_t *status)
+                             const struct store_object *object, json_t *status)
 {
     buf_auto_t why = BUF_INIT;
     size_t closed_count = 0;
@@ -163,7 +163,7 @@ static void add_closed_ports(struct api *api, const struct service *service,
                 &why);
 }
 
-void service_diagnose(struct api *api, const struct core_object *object, json_t *item)
+void service_diagnose(struct api *api, const struct store_object *object, json_t *item)
 {
     const struct service *service = services_find(
         table_of(api), field_text(item, "metadata.namespace"), field_text(item, "metadata.name"));
@@ -193,7 +193,7 @@ static json_t *list_addresses(struct api *api, const struct service *service)
     return balancer_nodes.ingress;
 }
 
-json_t *service_status(struct api *api, const struct core_object *object)
+json_t *service_status(struct api *api, const struct store_object *object)
 {
     struct model_key key;
     json_t *balancer = json_object(), *status = json_pack("{s:o}", "loadBalancer", balancer);
@@ -558,7 +558,7 @@ static bool check_budget(struct api_request *request, const struct writing *writ
 
 static json_t *stored_service(struct api *api, const struct resource_path *path, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     if (!lookup_object(api->host.core, &model_kind_service, path->namespace_name, name, &object))
         return NULL;
     return model_body_parse(object.body);

@@ -26,7 +26,7 @@ static void warn(struct search *search, const char *key, const char *reason)
     search->warnings_count++;
 }
 
-static bool visit(void *context, const struct core_object *object)
+static bool visit(void *context, const struct store_object *object)
 {
     struct search *search = context;
     struct api *api = search->request->api;

@@ -17,9 +17,9 @@ const char *pods_uid(const struct wire_assignment *assignment, enum model_kind k
                             text);
 }
 
-struct core_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment)
+struct store_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment)
 {
-    struct core_assignment_cursor at = {.ordinal = assignment->slot.ordinal,
+    struct store_assignment_cursor at = {.ordinal = assignment->slot.ordinal,
                                         .node = assignment->node};
     memcpy(at.workload_uid, assignment->slot.workload_uid, sizeof(at.workload_uid));
     memcpy(at.pod_uid, assignment->pod_uid, sizeof(at.pod_uid));
@@ -97,7 +97,7 @@ bool pods_exists(struct api *api, const char *namespace_name, const char *name, 
 {
     char text[MODEL_UID_TEXT_BYTES];
     struct wire_assignment assignment;
-    struct core_object object;
+    struct store_object object;
     /* Clients know a standalone Pod by the UID of its object. */
     return find_assignment(
                api, namespace_name,

@@ -15,29 +15,29 @@ size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uin
 /* ---- objects.c */
 /* Like `core_object`. Also returns false if the names cannot be those of an object. */
 bool lookup_object(const struct core *core, const struct model_kind_info *kind,
-                   const char *namespace_name, const char *name, struct core_object *ret_object);
+                   const char *namespace_name, const char *name, struct store_object *ret_object);
 /* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
  * stay sealed, so they are not valid base64. */
-json_t *present_body(struct api *api, const struct core_object *object);
+json_t *present_body(struct api *api, const struct store_object *object);
 /* Adds the defaults that are shown but not stored (model/object/implied.h). */
 void present_implied(const struct model_kind_info *kind, json_t *json);
 /* Returns the status that the object's controller stored in a separate object of kind `kind`. */
-json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind);
-json_t *cronjob_status(struct api *api, const struct core_object *object);
-json_t *workload_status(struct api *api, const struct core_object *object);
+json_t *progress_status(struct api *api, const struct store_object *object, enum model_kind kind);
+json_t *cronjob_status(struct api *api, const struct store_object *object);
+json_t *workload_status(struct api *api, const struct store_object *object);
 bool namespace_exists(struct api *api, const char *name);
 /* Returns true if the object must be shown as stored, without computed fields. This is the case if
  * it is quarantined or the agent is in safe mode. */
-bool quarantine_shows_raw(struct api *api, const struct core_object *object);
+bool quarantine_shows_raw(struct api *api, const struct store_object *object);
 /* Marks the presented object if it is quarantined. `quarantine_is_marked` reads the mark. */
-void quarantine_mark(struct api *api, const struct core_object *object, json_t *json);
+void quarantine_mark(struct api *api, const struct store_object *object, json_t *json);
 bool quarantine_is_marked(const json_t *json);
 /* Adds a warning to the response if `json` is marked as quarantined. */
 void quarantine_warn(struct api_request *request, const json_t *json);
 /* Returns false if the token is bound to a Secret that no longer exists, or no longer has it. */
 bool secret_holds_token(struct api *api, const json_t *claims, const char *token);
 /* Adds the time of the PVC's last backup, if any, to its `status.shoal`. */
-void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status);
+void offsite_add_time(struct api *api, const struct store_object *pvc, json_t *status);
 bool namespace_is_terminating(struct api *api, const char *name);
 /* Returns the fields that a pod gets from the PriorityClass `name`, or from the default class. */
 json_t *priorityclasses_pod_fields(struct api *api, const char *name);
@@ -48,7 +48,7 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name);
 const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
                      char text[static MODEL_UID_TEXT_BYTES]);
 /* Returns the cursor that continues after this assignment. */
-struct core_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment);
+struct store_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment);
 /* Returns true if the workload has a visible assignment. */
 bool pods_exist_of(const struct api *api, const uint8_t workload_uid[static 16]);
 /* Finds the pod with this name in a slot. */

@@ -19,7 +19,7 @@
 #include "shoal/quarantine.h"
 
 bool lookup_object(const struct core *core, const struct model_kind_info *kind,
-                   const char *namespace_name, const char *name, struct core_object *ret_object)
+                   const char *namespace_name, const char *name, struct store_object *ret_object)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
@@ -27,11 +27,11 @@ bool lookup_object(const struct core *core, const struct model_kind_info *kind,
            core_object(core, model_key_format(&key, text), ret_object);
 }
 
-json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind)
+json_t *progress_status(struct api *api, const struct store_object *object, enum model_kind kind)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object progress;
+    struct store_object progress;
     if (!model_key_parse(object->key, &key))
         return json_object();
     model_progress_key(&key, kind, object->uid);
@@ -42,17 +42,17 @@ json_t *progress_status(struct api *api, const struct core_object *object, enum 
     return status != NULL ? status : json_object();
 }
 
-json_t *cronjob_status(struct api *api, const struct core_object *object)
+json_t *cronjob_status(struct api *api, const struct store_object *object)
 {
     return progress_status(api, object, MODEL_KIND_CRONJOBPROGRESS);
 }
 
-json_t *workload_status(struct api *api, const struct core_object *object)
+json_t *workload_status(struct api *api, const struct store_object *object)
 {
     return core_workload_status(api->host.core, object->uid);
 }
 
-json_t *present_body(struct api *api, const struct core_object *object)
+json_t *present_body(struct api *api, const struct store_object *object)
 {
     struct error error = ERROR_INIT;
     const struct model_kind_info *kind = model_key_kind(object->key);
@@ -74,18 +74,18 @@ void present_implied(const struct model_kind_info *kind, json_t *json)
 
 bool namespace_exists(struct api *api, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     return namespace_is_builtin(name) ||
            (lookup_object(api->host.core, &model_kind_namespace, "", name, &object));
 }
 
-bool quarantine_shows_raw(struct api *api, const struct core_object *object)
+bool quarantine_shows_raw(struct api *api, const struct store_object *object)
 {
     return core_is_in_safe_mode(api->host.core) ||
            core_version_is_quarantined(api->host.core, &object->version);
 }
 
-void quarantine_mark(struct api *api, const struct core_object *object, json_t *json)
+void quarantine_mark(struct api *api, const struct store_object *object, json_t *json)
 {
     if (core_version_is_quarantined(api->host.core, &object->version))
         (void)json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
@@ -107,7 +107,7 @@ void quarantine_warn(struct api_request *request, const json_t *json)
 #define WRITE_S_MAX 60
 
 /* Decrypts only that value, and only if its size fits, because a tenant can make both large. */
-static bool stores_token(struct api *api, const struct core_object *secret, const char *token)
+static bool stores_token(struct api *api, const struct store_object *secret, const char *token)
 {
     const struct bytes sealed = slice_member(slice_from_member(secret->body, "data"), "token");
     buf_auto_t stored = BUF_INIT;
@@ -124,7 +124,7 @@ bool secret_holds_token(struct api *api, const json_t *claims, const char *token
 {
     const json_t *about = json_object_get(claims, "kubernetes.io");
     const char *name = field_text(about, "secret.name");
-    struct core_object object;
+    struct store_object object;
     if (name[0] == '\0')
         return true;
     return lookup_object(api->host.core, &model_kind_secret, field_text(about, "namespace"), name,
@@ -134,9 +134,9 @@ bool secret_holds_token(struct api *api, const json_t *claims, const char *token
            stores_token(api, &object, token);
 }
 
-void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status)
+void offsite_add_time(struct api *api, const struct store_object *pvc, json_t *status)
 {
-    struct core_object settings;
+    struct store_object settings;
     struct core_backup backup;
     if (core_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, &settings) &&
         core_backup_of_volume(api->host.core, pvc, &backup))
@@ -152,7 +152,7 @@ static const char *key_of(const char *name, char text[static MODEL_KEY_TEXT_BYTE
 bool namespace_is_terminating(struct api *api, const char *name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     return core_object(api->host.core, key_of(name, text), &object) &&
            model_deletion_of(object.body).marked;
 }
@@ -163,7 +163,7 @@ struct class_search {
 };
 
 /* If there are several default classes, the lowest applies. */
-static bool note_default(void *context, const struct core_object *object)
+static bool note_default(void *context, const struct store_object *object)
 {
     struct class_search *search = context;
     if (!model_priority_is_default(object->body))
@@ -181,7 +181,7 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct class_search search = {.priority = {.preempts = true}};
-    struct core_object object;
+    struct store_object object;
     size_t builtin = model_priority_builtin_find(name);
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         search.priority.value = model_priority_builtins[builtin].value;

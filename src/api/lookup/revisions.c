@@ -47,7 +47,7 @@ uint64_t revision_position(struct api *api, uint64_t revision)
     return change_log_position(api->change_log, revision, revision_peer(api));
 }
 
-json_t *revision_of_object(struct api *api, const struct core_object *object)
+json_t *revision_of_object(struct api *api, const struct store_object *object)
 {
     return revision_json(core_revision(api->host.core, object));
 }

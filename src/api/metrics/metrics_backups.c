@@ -78,7 +78,7 @@ static void put_backup(const struct backup_series *series, const struct core_bac
     buf_append_byte(series->out, '\n');
 }
 
-static bool put_volume(void *context, const struct core_object *pvc)
+static bool put_volume(void *context, const struct store_object *pvc)
 {
     const struct backup_series *series = context;
     struct core_backup backup;

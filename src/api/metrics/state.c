@@ -22,7 +22,7 @@ struct scrape {
     const struct model_kind_info *kind; /* Of the stage. */
     bool has_advanced, is_paused;       /* In the current slice. */
     char after[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_assignment_cursor assignment;
+    struct store_assignment_cursor assignment;
     uint64_t after_node;
 };
 
@@ -48,7 +48,7 @@ static bool is_reporter(const struct scrape *scrape, uint64_t node, const char *
     return core_coordinator(core, key) == scrape->self;
 }
 
-static bool visit_object(void *context, const struct core_object *object)
+static bool visit_object(void *context, const struct store_object *object)
 {
     struct scrape *scrape = context;
     if (!may_continue(scrape))
@@ -87,7 +87,7 @@ static bool visit_assignment(void *context, const struct wire_assignment *visite
 
 static void add_assigned_pods(struct scrape *scrape)
 {
-    const struct core_assignment_cursor after = scrape->assignment;
+    const struct store_assignment_cursor after = scrape->assignment;
     core_each_assignment_after(scrape->api->host.core, &after, visit_assignment, scrape);
 }
 
@@ -143,7 +143,7 @@ static bool pump(void *state)
         if (scrape->is_paused)
             return true;
         scrape->after[0] = '\0';
-        scrape->assignment = (struct core_assignment_cursor){.node = 0};
+        scrape->assignment = (struct store_assignment_cursor){.node = 0};
     }
     state_samples_write(scrape->samples, &scrape->text);
     metrics_respond(scrape->request, &scrape->text);

@@ -52,7 +52,7 @@ static bool consider_target(void *context, const struct core_member *member)
 
 /* A node that has left, is banned or was forgotten is no Node, but a volume may still wait for it.
  * It can be removed by its ID. */
-static bool consider_pinned(void *context, const struct core_object *pv)
+static bool consider_pinned(void *context, const struct store_object *pv)
 {
     struct removal_target *target = context;
     char id[17];

@@ -10,7 +10,7 @@
 #include <string.h>
 
 /* Reads a stored mirror. `assignment` is that of the pod with its name, or NULL. */
-static void read_stored(struct api *api, const struct core_object *object,
+static void read_stored(struct api *api, const struct store_object *object,
                         const struct wire_assignment *assignment, struct pod_target *target)
 {
     const bool is_own = assignment != NULL && memcmp(assignment->pod_uid, object->uid, 16) == 0;
@@ -26,7 +26,7 @@ static void read_stored(struct api *api, const struct core_object *object,
 bool pod_target_find(struct api *api, const struct model_key *key, struct pod_target *target)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     struct wire_assignment assignment;
     *target = (struct pod_target){.body = BUF_INIT};
     target->is_stored = core_raw_object(api->host.core, model_key_format(key, text), &object);

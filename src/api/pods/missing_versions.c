@@ -29,7 +29,7 @@ struct missing_version {
             struct model_key key;
         };
         struct {                       /* A deleted workload. */
-            struct core_object object; /* Without a key. */
+            struct store_object object; /* Without a key. */
             uint64_t template_hash;    /* 0 for a standalone Pod. */
             bool has_stopped;
         };
@@ -59,7 +59,7 @@ static bool is_early(struct api *api, const struct wire_assignment *assignment)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object workload;
+    struct store_object workload;
     if (!model_workload_key(assignment->workload_key, &key))
         return false;
     if (!core_object(api->host.core, model_key_format(&key, text), &workload))
@@ -159,7 +159,7 @@ void deleted_pods_add(struct api *api, const struct model_kind_info *kind, struc
     model_workload_fini(&workload);
 }
 
-const struct core_object *deleted_pods_find(const struct api *api,
+const struct store_object *deleted_pods_find(const struct api *api,
                                             const struct wire_assignment *assignment)
 {
     for (const struct missing_version *pod = api->deleted_pods; pod != NULL; pod = pod->next)

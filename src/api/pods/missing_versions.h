@@ -25,7 +25,7 @@ boot_ms_t early_pods_deadline(const struct api *api);
 void deleted_pods_add(struct api *api, const struct model_kind_info *kind, struct bytes encoded);
 /* Returns the last version of the pod's deleted workload, without its key, or NULL if the pod runs
  * an earlier template. O(deleted workloads). */
-const struct core_object *deleted_pods_find(const struct api *api,
+const struct store_object *deleted_pods_find(const struct api *api,
                                             const struct wire_assignment *assignment);
 /* Forgets the workloads whose pods have stopped. */
 void deleted_pods_tick(struct api *api);

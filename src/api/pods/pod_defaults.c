@@ -41,7 +41,7 @@ static bool wants_token(struct api *api, const char *namespace_name, const json_
 {
     static const char setting[] = "automountServiceAccountToken";
     const char *name = field_text(spec, "serviceAccountName");
-    struct core_object account;
+    struct store_object account;
     if (json_is_boolean(json_object_get(spec, setting)))
         return json_is_true(json_object_get(spec, setting));
     return !lookup_object(api->host.core, &model_kind_serviceaccount, namespace_name,
@@ -145,7 +145,7 @@ void pod_defaults_reorder(json_t *spec)
     json_append_to(spec, "volumes", volume);
 }
 
-void pod_enrich(struct api *api, const struct core_object *object, json_t *json)
+void pod_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     (void)object;
     pod_defaults_add(api, field_text(json, "metadata.namespace"), json_object_get(json, "spec"));

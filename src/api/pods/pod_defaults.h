@@ -15,6 +15,6 @@ void pod_defaults_remove(struct api *api, const char *namespace_name, const json
 void pod_defaults_reorder(json_t *spec);
 
 /* Hooks for `struct api_kind`. */
-void pod_enrich(struct api *api, const struct core_object *object, json_t *json);
+void pod_enrich(struct api *api, const struct store_object *object, json_t *json);
 
 #endif

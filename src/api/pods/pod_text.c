@@ -10,11 +10,11 @@
 
 /* Returns true if the Pod has never had a node, and shows nothing but its body and the reason why
  * it waits. */
-static bool is_plain_pending(struct api *api, const struct core_object *object,
+static bool is_plain_pending(struct api *api, const struct store_object *object,
                              const char *namespace_name)
 {
     char uid[MODEL_UID_TEXT_BYTES], key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object record;
+    struct store_object record;
     json_auto_t *recorded = core_workload_status(api->host.core, object->uid);
     bool has_ended = json_object_size(recorded) > 0;
     return !has_ended && !model_pod_is_mirror(object->body) &&
@@ -24,7 +24,7 @@ static bool is_plain_pending(struct api *api, const struct core_object *object,
 }
 
 /* Returns what follows `head` in the text of the Pod's tree, or null if that does not begin so. */
-static json_t *make_pattern(struct api *api, const struct core_object *object,
+static json_t *make_pattern(struct api *api, const struct store_object *object,
                             const struct buf *head)
 {
     buf_auto_t text = BUF_INIT;
@@ -37,7 +37,7 @@ static json_t *make_pattern(struct api *api, const struct core_object *object,
 }
 
 json_t *pod_text_of_pending(struct api *api, const struct list_cursor *cursor,
-                            const struct core_object *object)
+                            const struct store_object *object)
 {
     char why[512];
     struct model_key key;

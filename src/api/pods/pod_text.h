@@ -8,6 +8,6 @@
 /* Returns the text of `pods_present_unassigned` as a JSON string, or NULL if the Pod must be
  * rendered as a tree. */
 json_t *pod_text_of_pending(struct api *api, const struct list_cursor *cursor,
-                            const struct core_object *object);
+                            const struct store_object *object);
 
 #endif

@@ -36,7 +36,7 @@ struct pod_listing {
     list_item add;
     void *context;
     bool stopped;
-    struct core_assignment_cursor at; /* The last assignment that was added. */
+    struct store_assignment_cursor at; /* The last assignment that was added. */
     bool is_at_separate;              /* Clients do not know that one by its `pod_uid`. */
     /* For each version of the current workload, the "version", and the "owners" and the last
      * "template" of its pods. Assignments arrive grouped by workload. */
@@ -79,7 +79,7 @@ static json_t *parse_version(const struct pod_listing *listing,
 {
     struct api *api = listing->api;
     struct bytes body = core_assignment_body(api->host.core, assignment);
-    const struct core_object *deleted =
+    const struct store_object *deleted =
         body.size_bytes == 0 ? deleted_pods_find(api, assignment) : NULL;
     body = deleted != NULL ? deleted->body : body;
     json_t *version = listing->cursor != NULL && listing->cursor->takes_outline
@@ -163,7 +163,7 @@ static void add_slot(const struct wire_assignment *assignment, const struct mode
         (void)json_object_set_new(annotations, "shoal.dev/adopted", json_string("true"));
 }
 
-static void add_pending_slot(struct api *api, const struct core_object *object, json_t *metadata)
+static void add_pending_slot(struct api *api, const struct store_object *object, json_t *metadata)
 {
     struct model_mirror mirror;
     struct model_key workload;
@@ -195,7 +195,7 @@ static void add_deletion(const struct wire_assignment *assignment, json_t *metad
 
 /* Says why a pod has no node, or what it waits for while its node is unreachable. */
 static void add_why(struct api *api, const struct wire_assignment *state,
-                    const struct core_object *object, json_t *status)
+                    const struct store_object *object, json_t *status)
 {
     static const char *const reasons[] = {[MODEL_HOLD_NONE] = "Unschedulable",
                                           [MODEL_HOLD_GATES] = "SchedulingGated",
@@ -223,7 +223,7 @@ struct pod_parts {
     struct pod_listing *listing;
     const struct wire_assignment *live;
     const struct model_key *workload; /* That of `live`. */
-    const struct core_object *object; /* A standalone Pod, or the mirror of a workload's pod. */
+    const struct store_object *object; /* A standalone Pod, or the mirror of a workload's pod. */
     bool is_deleted;                  /* The store no longer has `object`. */
     enum wire_pod_phase shared_phase; /* What the pod has reached on any node. */
 };
@@ -244,7 +244,7 @@ static json_t *running_version(const struct pod_parts *parts)
 static void complete_metadata(const struct pod_parts *parts, const struct wire_assignment *state,
                               json_t *metadata)
 {
-    const struct core_object *object = parts->object;
+    const struct store_object *object = parts->object;
     const struct model_kind_info *kind =
         parts->live != NULL ? model_kind_info(parts->workload->kind) : NULL;
     const bool is_of_workload =
@@ -276,7 +276,7 @@ static void complete_metadata(const struct pod_parts *parts, const struct wire_a
                                                 : revision));
 }
 
-static json_t *from_object(const struct pod_listing *listing, const struct core_object *object)
+static json_t *from_object(const struct pod_listing *listing, const struct store_object *object)
 {
     json_auto_t *outline = listing->cursor != NULL && listing->cursor->takes_outline
                                ? model_outline_parse(object->body)
@@ -323,11 +323,11 @@ static json_t *present(struct pod_listing *listing, const struct wire_assignment
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core *core = listing->api->host.core;
-    struct core_object object;
+    struct store_object object;
     struct pod_parts parts = {.listing = listing, .live = assignment, .workload = workload};
     const bool is_standalone = model_kind_info(workload->kind)->standalone;
     const uint8_t *uid = is_standalone ? assignment->slot.workload_uid : assignment->pod_uid;
-    const struct core_object *deleted = NULL;
+    const struct store_object *deleted = NULL;
     if (core_object(core, model_pod_key(assignment->workload_key, assignment->pod_name, text),
                     &object) &&
         memcmp(object.uid, uid, sizeof(object.uid)) == 0) {
@@ -344,7 +344,7 @@ static json_t *present(struct pod_listing *listing, const struct wire_assignment
                                 : build(&parts, assignment, "");
 }
 
-static json_t *present_stored(struct pod_listing *listing, const struct core_object *object)
+static json_t *present_stored(struct pod_listing *listing, const struct store_object *object)
 {
     struct core *core = listing->api->host.core;
     struct pod_parts parts = {.listing = listing, .object = object};
@@ -353,7 +353,7 @@ static json_t *present_stored(struct pod_listing *listing, const struct core_obj
     return core_pod_state(core, object->uid, NULL, build, &parts);
 }
 
-json_t *pods_present_object(struct api *api, const struct core_object *object)
+json_t *pods_present_object(struct api *api, const struct store_object *object)
 {
     return present_stored(&(struct pod_listing){.api = api}, object);
 }
@@ -401,7 +401,7 @@ static void add_lost_pods(struct pod_listing *listing, const char *prefix)
 /* Encodes the last assignment that was added, for the next slice and the continue token. */
 static void encode_cursor(const struct pod_listing *listing, struct list_cursor *cursor)
 {
-    const struct core_assignment_cursor *at = &listing->at;
+    const struct store_assignment_cursor *at = &listing->at;
     char uids[2][MODEL_UID_TEXT_BYTES];
     (void)snprintf(cursor->after, sizeof(cursor->after), "%s.%" PRIx32 ".%" PRIx64 ".%s%s",
                    model_uid_format(at->workload_uid, uids[0]), at->ordinal, at->node,
@@ -409,10 +409,10 @@ static void encode_cursor(const struct pod_listing *listing, struct list_cursor 
 }
 
 /* Decodes a cursor. A malformed cursor needs no error; it just yields an arbitrary position. */
-static struct core_assignment_cursor decode_cursor(const struct list_cursor *cursor)
+static struct store_assignment_cursor decode_cursor(const struct list_cursor *cursor)
 {
     char uids[2][MODEL_UID_TEXT_BYTES] = {"", ""};
-    struct core_assignment_cursor at = {.node = 0};
+    struct store_assignment_cursor at = {.node = 0};
     (void)sscanf(cursor->after, "%36s.%8" SCNx32 ".%16" SCNx64 ".%36s", uids[0], &at.ordinal,
                  &at.node, uids[1]);
     (void)model_uid_parse(uids[0], at.workload_uid);
@@ -448,7 +448,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
 
 /* Returns NULL for a mirror whose pod is gone or on an unreachable node, unless a finalizer keeps
  * it. */
-static json_t *present_pending(struct pod_listing *listing, const struct core_object *object)
+static json_t *present_pending(struct pod_listing *listing, const struct store_object *object)
 {
     if (model_pod_is_mirror(object->body) &&
         !core_pod_is_pending(listing->api->host.core, object->uid) &&
@@ -457,7 +457,7 @@ static json_t *present_pending(struct pod_listing *listing, const struct core_ob
     return present_stored(listing, object);
 }
 
-bool pods_is_assigned(struct api *api, const struct core_object *object)
+bool pods_is_assigned(struct api *api, const struct store_object *object)
 {
     bool assigned = pods_exist_of(api, object->uid);
     /* A mirror's pod, or one that is being released, is in a workload's slot. */
@@ -474,17 +474,17 @@ bool pods_is_assigned(struct api *api, const struct core_object *object)
                         core_assignment_of_pod(api->host.core, uid) != NULL);
 }
 
-json_t *pods_present_unassigned(struct api *api, const struct core_object *object)
+json_t *pods_present_unassigned(struct api *api, const struct store_object *object)
 {
     return pods_is_assigned(api, object)
                ? NULL
                : present_pending(&(struct pod_listing){.api = api}, object);
 }
 
-static bool add_pending(void *context, const struct core_object *object)
+static bool add_pending(void *context, const struct store_object *object)
 {
     struct pod_listing *listing = context;
-    struct core_object pod = *object;
+    struct store_object pod = *object;
     const bool is_hidden =
         lost_pods_find_key(listing->api, pod.key) != NULL ||
         (listing->cursor->omits_pending && core_pod_is_pending(listing->api->host.core, pod.uid));
@@ -514,7 +514,7 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
     if (cursor->part == 0)
         add_lost_pods(&listing, prefix);
     if (cursor->part == 1) {
-        const struct core_assignment_cursor at = listing.at = decode_cursor(cursor);
+        const struct store_assignment_cursor at = listing.at = decode_cursor(cursor);
         listing.is_at_separate = strstr(cursor->after, ".s") != NULL;
         core_each_assignment_after(core, &at, add_pod, &listing);
         if (!listing.stopped)
@@ -533,7 +533,7 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
 json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
 {
     struct wire_assignment assignment;
-    struct core_object object;
+    struct store_object object;
     const struct lost_pod *lost = lost_pods_find(api, namespace_name, bytes_of_string(name));
     if (lost != NULL)
         return present_lost(api, lost);

@@ -15,11 +15,11 @@ static const struct problem_type autoscaler_inactive = {
     "AutoscalerInactive", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_AUTOSCALER_METRIC};
 
 /* Returns HINT_NONE if the metric may still arrive. Unready pods are the workload's problem. */
-static enum hint hint_of_metric(struct problem_scan *scan, const struct core_object *object,
+static enum hint hint_of_metric(struct problem_scan *scan, const struct store_object *object,
                                 const char *namespace_name)
 {
     struct autoscaled target;
-    struct core_object decision;
+    struct store_object decision;
     json_auto_t *autoscaler = present_body(scan->api, object);
     if (!autoscaled_find(scan->api, namespace_name, field_at(autoscaler, "spec.scaleTargetRef"),
                          &target))
@@ -39,7 +39,7 @@ static enum hint hint_of_metric(struct problem_scan *scan, const struct core_obj
                : HINT_NONE;
 }
 
-void diagnose_autoscaler(struct problem_scan *scan, const struct core_object *object,
+void diagnose_autoscaler(struct problem_scan *scan, const struct store_object *object,
                          struct finding base)
 {
     char title[MODEL_KEY_TEXT_BYTES_MAX];

@@ -239,7 +239,7 @@ void diagnose_quarantines(struct problem_scan *scan)
 
 /* ---- The receivers of alerts */
 
-static bool visit_receiver(void *context, const struct core_object *receiver)
+static bool visit_receiver(void *context, const struct store_object *receiver)
 {
     struct problem_scan *scan = context;
     struct alerts_status status;

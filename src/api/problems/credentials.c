@@ -60,7 +60,7 @@ static bool is_own(const struct problem_scan *scan, const char *name, const json
     return false;
 }
 
-static bool visit_credential(void *context, const struct core_object *object)
+static bool visit_credential(void *context, const struct store_object *object)
 {
     struct problem_scan *scan = context;
     if (!scan_may_continue(scan))

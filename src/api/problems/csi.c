@@ -26,7 +26,7 @@ struct driver_search {
 };
 
 /* A CSINode outlives its node, and may come from a backup. */
-static bool find_driver(void *context, const struct core_object *csinode)
+static bool find_driver(void *context, const struct store_object *csinode)
 {
     struct driver_search *search = context;
     uint64_t node = 0;
@@ -58,7 +58,7 @@ void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct findin
         scan_add(scan, &base);
 }
 
-void diagnose_attachment(struct problem_scan *scan, const struct core_object *object,
+void diagnose_attachment(struct problem_scan *scan, const struct store_object *object,
                          struct finding base)
 {
     json_auto_t *json = present_object(scan->api, object, base.kind);

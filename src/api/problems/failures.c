@@ -40,7 +40,7 @@ static json_t *failures_of(const struct problem_scan *scan, const char *owner_ke
                            const uint8_t uid[static 16])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object record;
+    struct store_object record;
     return core_object(scan->api->host.core, model_failure_key(owner_key, uid, key), &record)
                ? model_body_parse(record.body)
                : NULL;
@@ -145,7 +145,7 @@ void schedule_find(struct problem_scan *scan, struct finding *finding)
 {
     const struct core *core = scan->api->host.core;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct core_object object;
+    struct store_object object;
     if (!finding->kind->runs_to_completion ||
         !lookup_object(core, finding->kind, finding->namespace_name, finding->name, &object))
         return;
@@ -166,7 +166,7 @@ void schedule_find(struct problem_scan *scan, struct finding *finding)
     }
 }
 
-void diagnose_schedule(struct problem_scan *scan, const struct core_object *object,
+void diagnose_schedule(struct problem_scan *scan, const struct store_object *object,
                        struct finding base)
 {
     buf_auto_t label = BUF_INIT, message = BUF_INIT;

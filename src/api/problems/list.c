@@ -162,7 +162,7 @@ static json_t *detail_of(json_t *details, const char *message, bool comes_first)
 
 static bool is_composed(const struct problem_scan *scan, const struct finding *finding)
 {
-    struct core_object object;
+    struct store_object object;
     if (finding->kind == NULL || finding->kind->is_custom || !is_namespaced(finding) ||
         !lookup_object(scan->api->host.core, finding->kind, finding->namespace_name, finding->name,
                        &object))

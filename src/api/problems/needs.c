@@ -62,7 +62,7 @@ enum presence { PRESENCE_FOUND, PRESENCE_MISSING, PRESENCE_UNKNOWN };
 
 static enum presence look_up(const struct core *core, const struct model_kind_info *kind,
                              const char *namespace_name, const char *name,
-                             struct core_object *ret_object)
+                             struct store_object *ret_object)
 {
     const struct implicit *implicit = api_kind(kind)->implicit;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -88,7 +88,7 @@ struct config_search {
 };
 
 /* The values of a Secret are encrypted, but its keys are not. */
-static bool lacks_key(struct config_search *search, const struct core_object *object,
+static bool lacks_key(struct config_search *search, const struct store_object *object,
                       const char *key)
 {
     static const char *const maps[] = {"data", "binaryData"};
@@ -114,7 +114,7 @@ static void check_reference(struct config_search *search, const json_t *referenc
                             const char *name_field, const char *key, bool is_variable)
 {
     const char *name = field_text(reference, name_field);
-    struct core_object object;
+    struct store_object object;
     if (name[0] == '\0')
         return;
     const enum presence presence =
@@ -290,10 +290,10 @@ static void diagnose_config(const struct running_pod *pod, const struct config_s
 }
 
 /* A PVC that was written again but kept its binding, as after a partition, has the same volume. */
-static bool is_replaced(const struct running_pod *pod, const struct core_object *pvc)
+static bool is_replaced(const struct running_pod *pod, const struct store_object *pvc)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object binding;
+    struct store_object binding;
     return predates(pod->assignment, pvc->created_wall_ms) &&
            (!model_binding_key(pvc->key, pvc->uid, key) ||
             !core_object(pod->scan->api->host.core, key, &binding) ||
@@ -303,7 +303,7 @@ static bool is_replaced(const struct running_pod *pod, const struct core_object 
 static void diagnose_claim(const struct running_pod *pod, const char *name)
 {
     struct finding finding = pod->base;
-    struct core_object pvc;
+    struct store_object pvc;
     finding.type = &volume_gone;
     finding.other_kind = &model_kind_persistentvolumeclaim;
     finding.other = name;

@@ -65,7 +65,7 @@ static enum hint hint_of_fault(enum ingress_fault fault)
     UNREACHABLE();
 }
 
-void diagnose_ingress(struct problem_scan *scan, const struct core_object *object,
+void diagnose_ingress(struct problem_scan *scan, const struct store_object *object,
                       struct finding base)
 {
     struct ingress_faults faults;
@@ -97,7 +97,7 @@ static bool is_only_a_name(const struct problem_scan *scan, const struct finding
            service->spec->ports_count == 0;
 }
 
-void diagnose_service(struct problem_scan *scan, const struct core_object *object,
+void diagnose_service(struct problem_scan *scan, const struct store_object *object,
                       struct finding base)
 {
     json_auto_t *service =

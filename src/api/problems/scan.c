@@ -25,7 +25,7 @@ static const struct stage {
     /* Either `run` is set, or `diagnose` for each stored object of `kind`. */
     void (*run)(struct problem_scan *scan);
     const struct model_kind_info *kind;
-    void (*diagnose)(struct problem_scan *scan, const struct core_object *object,
+    void (*diagnose)(struct problem_scan *scan, const struct store_object *object,
                      struct finding base);
     bool works_without_objects;
 } stages[] = {
@@ -71,7 +71,7 @@ wall_ms_t scan_now_wall_ms(const struct problem_scan *scan)
     return api_now(scan->api).wall_ms;
 }
 
-uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object)
+uint64_t scan_outage_after(const struct problem_scan *scan, const struct store_object *object)
 {
     return object->version.hlc >> 16 <= scan->down_wall_ms + SLACK_MS ? scan->down_node : 0;
 }
@@ -82,7 +82,7 @@ bool scan_is_near_outage(const struct problem_scan *scan, wall_ms_t failed_wall_
            failed_wall_ms + JOB_OUTAGE_MS >= scan->down_wall_ms;
 }
 
-static bool visit_object(void *context, const struct core_object *object)
+static bool visit_object(void *context, const struct store_object *object)
 {
     struct problem_scan *scan = context;
     const struct stage *stage = &stages[scan->stage];

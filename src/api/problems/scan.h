@@ -21,7 +21,7 @@ struct problem_scan {
     /* Where the stage continues. */
     char after[MODEL_KEY_TEXT_BYTES_MAX];
     uint64_t after_node;
-    struct core_assignment_cursor assignment;
+    struct store_assignment_cursor assignment;
     size_t nodes_count;
     /* The node that went down last, among those that are still down; 0 if there is none. */
     uint64_t down_node;
@@ -95,7 +95,7 @@ bool scan_may_continue(struct problem_scan *scan);
 wall_ms_t scan_now_wall_ms(const struct problem_scan *scan);
 /* Returns the node that is down if the object has not been written since that node failed, and
  * otherwise 0. A lack of capacity for such an object is attributed to the failure. */
-uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object);
+uint64_t scan_outage_after(const struct problem_scan *scan, const struct store_object *object);
 /* Returns true if a run that failed at this time is assumed to have lost a pod in the outage. */
 bool scan_is_near_outage(const struct problem_scan *scan, wall_ms_t failed_wall_ms);
 
@@ -137,37 +137,37 @@ const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assign
                              struct finding base);
 /* Sets `finding->schedule` if the finding's object is a Job that a CronJob or Pipeline tracks. */
 void schedule_find(struct problem_scan *scan, struct finding *finding);
-void diagnose_schedule(struct problem_scan *scan, const struct core_object *object,
+void diagnose_schedule(struct problem_scan *scan, const struct store_object *object,
                        struct finding base);
 
 /* Each of the following gets a stored object, and a finding with its kind, namespace and name. */
 
 /* ---- workloads.c */
 void diagnose_assignments(struct problem_scan *scan);
-void diagnose_pod(struct problem_scan *scan, const struct core_object *object, struct finding base);
-void diagnose_workload(struct problem_scan *scan, const struct core_object *object,
+void diagnose_pod(struct problem_scan *scan, const struct store_object *object, struct finding base);
+void diagnose_workload(struct problem_scan *scan, const struct store_object *object,
                        struct finding base);
 /* Attributes failing pods to the node that is down while another workload of their namespace, such
  * as their database, is unavailable because of it. Call it after `diagnose_workload`. */
 void attribute_clients(struct problem_scan *scan);
 
 /* ---- autoscaling.c */
-void diagnose_autoscaler(struct problem_scan *scan, const struct core_object *object,
+void diagnose_autoscaler(struct problem_scan *scan, const struct store_object *object,
                          struct finding base);
 
 /* ---- volumes.c */
-void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base);
+void diagnose_pvc(struct problem_scan *scan, const struct store_object *object, struct finding base);
 
 /* ---- csi.c */
-void diagnose_attachment(struct problem_scan *scan, const struct core_object *object,
+void diagnose_attachment(struct problem_scan *scan, const struct store_object *object,
                          struct finding base);
 /* Takes the presented PVC. */
 void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct finding base);
 
 /* ---- network.c */
-void diagnose_ingress(struct problem_scan *scan, const struct core_object *object,
+void diagnose_ingress(struct problem_scan *scan, const struct store_object *object,
                       struct finding base);
-void diagnose_service(struct problem_scan *scan, const struct core_object *object,
+void diagnose_service(struct problem_scan *scan, const struct store_object *object,
                       struct finding base);
 
 #endif

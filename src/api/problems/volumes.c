@@ -90,7 +90,7 @@ static bool diagnose_replicas(struct problem_scan *scan, const json_t *status,
 }
 
 /* Reports a PVC that needs an administrator to decide which copy it should use. */
-static void diagnose_choice_of_copy(struct problem_scan *scan, const struct core_object *object,
+static void diagnose_choice_of_copy(struct problem_scan *scan, const struct store_object *object,
                                     const json_t *replicas, struct finding finding)
 {
     buf_auto_t message = BUF_INIT;
@@ -129,7 +129,7 @@ static bool needs_copy(const json_t *pvc)
            json_object_get(field_at(pvc, "metadata.labels"), MODEL_LABEL_SNAPSHOT_OF) == NULL;
 }
 
-static void diagnose_copies(struct problem_scan *scan, const struct core_object *object,
+static void diagnose_copies(struct problem_scan *scan, const struct store_object *object,
                             const json_t *pvc, struct finding base)
 {
     const json_t *replication = field_at(pvc, "status.shoal.replication");
@@ -166,7 +166,7 @@ struct restore_search {
     struct model_key key; /* Its name is "" until the PVC is found. */
 };
 
-static bool find_restored(void *context, const struct core_object *object)
+static bool find_restored(void *context, const struct store_object *object)
 {
     struct restore_search *search = context;
     char uid[MODEL_UID_TEXT_BYTES];
@@ -208,7 +208,7 @@ static bool diagnose_restore(struct problem_scan *scan, const json_t *pvc, struc
     return true;
 }
 
-void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base)
+void diagnose_pvc(struct problem_scan *scan, const struct store_object *object, struct finding base)
 {
     json_auto_t *pvc = present_object(scan->api, object, base.kind);
     char label[MODEL_KEY_TEXT_BYTES_MAX];

@@ -148,12 +148,12 @@ static bool visit_assignment(void *context, const struct wire_assignment *visite
 
 void diagnose_assignments(struct problem_scan *scan)
 {
-    const struct core_assignment_cursor after = scan->assignment;
+    const struct store_assignment_cursor after = scan->assignment;
     core_each_assignment_after(scan->api->host.core, &after, visit_assignment, scan);
 }
 
 /* There may be thousands of Jobs or Pods that wait. Rendering each would dominate the scan. */
-static bool try_skip(struct problem_scan *scan, const struct core_object *object,
+static bool try_skip(struct problem_scan *scan, const struct store_object *object,
                      const char *namespace_name)
 {
     const bool is_skipped = core_awaits_turn(scan->api->host.core, object->uid) ||
@@ -163,7 +163,7 @@ static bool try_skip(struct problem_scan *scan, const struct core_object *object
 }
 
 /* Diagnoses a standalone Pod that is on no node. A workload reports its own Pending pods. */
-void diagnose_pod(struct problem_scan *scan, const struct core_object *object, struct finding base)
+void diagnose_pod(struct problem_scan *scan, const struct store_object *object, struct finding base)
 {
     if (core_pod_is_pending(scan->api->host.core, object->uid) ||
         try_skip(scan, object, base.namespace_name))
@@ -296,7 +296,7 @@ static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
     }
 }
 
-void diagnose_workload(struct problem_scan *scan, const struct core_object *object,
+void diagnose_workload(struct problem_scan *scan, const struct store_object *object,
                        struct finding base)
 {
     const struct model_kind_info *kind = base.kind;

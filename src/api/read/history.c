@@ -12,7 +12,7 @@ struct history {
     json_t *items;
 };
 
-static bool add_version(struct history *history, const struct core_object *object,
+static bool add_version(struct history *history, const struct store_object *object,
                         const char *outcome)
 {
     char name[256];
@@ -28,7 +28,7 @@ static bool add_version(struct history *history, const struct core_object *objec
     return true;
 }
 
-static bool add_earlier(void *context, const struct core_object *object, bool lost)
+static bool add_earlier(void *context, const struct store_object *object, bool lost)
 {
     return add_version(context, object, lost ? "ConflictLost" : "Replaced");
 }
@@ -39,7 +39,7 @@ void history_handle(struct api_request *request, const struct resource_path *pat
     const struct core *core = api->host.core;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     struct history history = {.api = api, .kind = path->kind};
     if (!path->kind->writable ||
         !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",

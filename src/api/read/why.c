@@ -36,7 +36,7 @@ static void respond_placement(struct api_request *request, const uint8_t uid[sta
 void why_handle(struct api_request *request, const struct resource_path *path)
 {
     struct api *api = request->api;
-    struct core_object object;
+    struct store_object object;
     struct model_mirror mirror;
     struct wire_assignment assignment;
     if (path->kind->standalone &&

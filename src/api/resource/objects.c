@@ -15,7 +15,7 @@ json_t *object_find(struct api *api, const struct resource_path *path)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     const struct api_kind *kind = api_kind(path->kind);
     if (implicit_exists(api, path))
         return implicit_present(api, path);
@@ -29,7 +29,7 @@ json_t *object_find(struct api *api, const struct resource_path *path)
 
 static json_t *read_stored(struct api *api, const char *key, bool needs_managers)
 {
-    struct core_object object;
+    struct store_object object;
     char version[24];
     if (model_key_kind(key) != NULL && model_key_kind(key)->unreplicated)
         return backend_stored(api, key);
@@ -67,7 +67,7 @@ json_t *object_stored_at(struct api *api, const struct resource_path *path)
 }
 
 json_t *list_present(struct api *api, const struct list_cursor *cursor,
-                     const struct core_object *object, const struct model_kind_info *kind)
+                     const struct store_object *object, const struct model_kind_info *kind)
 {
     /* The hook of a kind may examine the items that it passes on. */
     bool takes_text =
@@ -95,7 +95,7 @@ struct listing {
     bool stopped;
 };
 
-static bool add_object(void *context, const struct core_object *object)
+static bool add_object(void *context, const struct store_object *object)
 {
     struct listing *listing = context;
     if (!listing->add(listing->context,

@@ -27,7 +27,7 @@ struct conflicts {
     json_t *items;
 };
 
-static bool add_conflict(void *context, const struct core_object *object, bool lost)
+static bool add_conflict(void *context, const struct store_object *object, bool lost)
 {
     struct conflicts *conflicts = context;
     char name[256];
@@ -51,7 +51,7 @@ static json_t *lost_writes(struct api *api, const char *key)
     return conflicts.items;
 }
 
-static void add_computed(struct api *api, const struct core_object *object,
+static void add_computed(struct api *api, const struct store_object *object,
                          const struct model_kind_info *info, json_t *json)
 {
     const struct api_kind *kind = api_kind(info);
@@ -84,20 +84,20 @@ static bool shows_generation(const struct model_kind_info *kind)
            strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0;
 }
 
-static uint64_t shown_generation(const struct core_object *object,
+static uint64_t shown_generation(const struct store_object *object,
                                  const struct model_kind_info *kind)
 {
     return kind->standalone ? model_pod_generation(object->body, object->generation)
                             : object->generation;
 }
 
-json_t *present_object(struct api *api, const struct core_object *object,
+json_t *present_object(struct api *api, const struct store_object *object,
                        const struct model_kind_info *kind)
 {
     return present_parsed(api, object, kind, present_body(api, object));
 }
 
-json_t *present_parsed(struct api *api, const struct core_object *object,
+json_t *present_parsed(struct api *api, const struct store_object *object,
                        const struct model_kind_info *kind, json_t *json)
 {
     char uid[MODEL_UID_TEXT_BYTES];
@@ -134,7 +134,7 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
                             json_t *item)
 {
     struct api *api = request->api;
-    struct core_object object;
+    struct store_object object;
     if (!json_is_object(item) || strstr(buf_text(&request->accept), ";shoal=diagnostics") == NULL ||
         !lookup_object(api->host.core, kind, field_text(item, "metadata.namespace"),
                        field_text(item, "metadata.name"), &object) ||
@@ -156,7 +156,7 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
 
 /* ---- Objects as text */
 
-static bool has_computed_fields(const struct core_object *object,
+static bool has_computed_fields(const struct store_object *object,
                                 const struct model_kind_info *kind)
 {
     const struct api_kind *hooks = api_kind(kind);
@@ -194,7 +194,7 @@ static struct bytes usual_metadata(struct bytes body, const struct model_kind_in
                  : (struct bytes){.data = NULL};
 }
 
-struct bytes present_head(struct api *api, const struct core_object *object,
+struct bytes present_head(struct api *api, const struct store_object *object,
                           const struct model_kind_info *kind, struct buf *text)
 {
     char uid[MODEL_UID_TEXT_BYTES], created[TIMESTAMP_TEXT_BYTES_MAX];
@@ -212,7 +212,7 @@ struct bytes present_head(struct api *api, const struct core_object *object,
     return (struct bytes){body.data + head_bytes, body.size_bytes - head_bytes};
 }
 
-json_t *present_spliced(struct api *api, const struct core_object *object,
+json_t *present_spliced(struct api *api, const struct store_object *object,
                         const struct model_kind_info *kind)
 {
     struct buf text = BUF_INIT;

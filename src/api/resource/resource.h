@@ -95,7 +95,7 @@ bool list_takes_text(const struct api *api, const struct list_cursor *cursor,
                      const struct model_kind_info *kind, const char *key);
 /* Returns a stored object as an item of a list. */
 json_t *list_present(struct api *api, const struct list_cursor *cursor,
-                     const struct core_object *object, const struct model_kind_info *kind);
+                     const struct store_object *object, const struct model_kind_info *kind);
 /* Visits the stored objects of a kind, as clients see them. */
 bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
                   struct list_cursor *cursor, list_item add, void *context);
@@ -118,10 +118,10 @@ bool list_options_parse(struct api_request *request, struct list_options *ret_op
 void list_token_write(uint64_t revision, const struct list_cursor *cursor, struct buf *text);
 
 /* ---- present.c */
-json_t *present_object(struct api *api, const struct core_object *object,
+json_t *present_object(struct api *api, const struct store_object *object,
                        const struct model_kind_info *kind);
 /* Like `present_object`, but completes and returns `json`, a JSON object with the parsed body. */
-json_t *present_parsed(struct api *api, const struct core_object *object,
+json_t *present_parsed(struct api *api, const struct store_object *object,
                        const struct model_kind_info *kind, json_t *json);
 /* Adds the findings of the kind's `diagnose` hook to `item`, if the client asked for them. Takes
  * ownership of `item`, which may be shared. */
@@ -130,11 +130,11 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
 /* Appends the text of `present_object` up to the brace that closes the metadata, and returns the
  * stored bytes from that brace on. Appends and returns nothing if the metadata needs a tree, or if
  * the object is quarantined or has lost writes. */
-struct bytes present_head(struct api *api, const struct core_object *object,
+struct bytes present_head(struct api *api, const struct store_object *object,
                           const struct model_kind_info *kind, struct buf *text);
 /* Returns the text of `present_object` as a JSON string, made by splicing metadata into the stored
  * bytes. Returns NULL if the object needs more than that. */
-json_t *present_spliced(struct api *api, const struct core_object *object,
+json_t *present_spliced(struct api *api, const struct store_object *object,
                         const struct model_kind_info *kind);
 
 #endif

@@ -205,7 +205,7 @@ struct api_connection *limits_largest_connection(struct api *api)
 
 /* ---- Gauges */
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(uint64_t *)context;

@@ -89,7 +89,7 @@ static void note_node(struct api *api, uint64_t node)
 
 /* ---- Objects whose status is computed from others */
 
-static bool note_stored(void *context, const struct core_object *object)
+static bool note_stored(void *context, const struct store_object *object)
 {
     change_note(context, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
     return true;
@@ -132,7 +132,7 @@ void api_floating_changed(struct api *api, bool ingress_changed)
 static void note_counters(struct api *api, const struct model_key *workload, uint64_t template_hash)
 {
     struct model_key key;
-    struct core_object revision;
+    struct store_object revision;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (model_revision_key(workload, template_hash, &key) &&
         core_object(api->host.core, model_key_format(&key, text), &revision))
@@ -145,10 +145,10 @@ static void note_counters(struct api *api, const struct model_key *workload, uin
 
 /* Marks the workloads that count this one's pods as changed: a Pod's ReplicaSet, and its
  * Deployment. */
-static void note_adopters(struct api *api, const struct core_object *workload)
+static void note_adopters(struct api *api, const struct store_object *workload)
 {
     struct model_owner owner;
-    struct core_object object = *workload;
+    struct store_object object = *workload;
     while (model_controller_of(object.body, &owner) &&
            model_adopted_kind(model_key_kind(owner.key)) == model_key_kind(object.key) &&
            core_object(api->host.core, owner.key, &object))
@@ -184,7 +184,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     memcpy(name, assignment.pod_name.data, assignment.pod_name.size_bytes);
     name[assignment.pod_name.size_bytes] = '\0';
     struct model_key pod;
-    struct core_object workload;
+    struct store_object workload;
     bool exists = core_object(api->host.core, model_key_format(&key, text), &workload);
     bool standalone = model_kind_info(key.kind)->standalone;
     if (!standalone && exists)
@@ -203,7 +203,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     const bool has_appeared = change == EFFECT_APPEARED;
     /* A pod that was Pending is not new. Report a change instead of a deletion if the Pod object
      * still exists. */
-    struct core_object mirror;
+    struct store_object mirror;
     struct model_mirror mark;
     if ((standalone && exists) ||
         (core_object(api->host.core, text, &mirror) &&
@@ -222,7 +222,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
 static bool was_shown(struct api *api, const char *text, const struct effect *effect)
 {
     const struct model_kind_info *kind = model_key_kind(text);
-    struct core_object object;
+    struct store_object object;
     uint8_t uid[16];
     return effect->change == EFFECT_APPEARED && kind != NULL && kind->standalone &&
            core_object(api->host.core, text, &object) && model_pod_given_uid(object.body, uid) &&
@@ -254,7 +254,7 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
 static void note_owners(struct api *api, const char *key, bool is_new)
 {
     const struct core *core = api->host.core;
-    struct core_object object, owner;
+    struct store_object object, owner;
     struct model_owner owners[MODEL_OWNERS_MAX];
     size_t count = core_object(core, key, &object) ? model_owners_of(object.body, owners) : 0;
     for (size_t i = 0; i < count; i++)
@@ -269,7 +269,7 @@ static void note_owners(struct api *api, const char *key, bool is_new)
 /* Returns the body of a changed or deleted object. It is empty if a deleted one was large. */
 static struct bytes last_body(struct api *api, const char *key, const struct effect *effect)
 {
-    struct core_object object;
+    struct store_object object;
     struct wire_object deleted;
     wire_arena_reset(&api->arena);
     if (effect->change != EFFECT_VANISHED && core_object(api->host.core, key, &object))
@@ -286,7 +286,7 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
     struct model_mirror mirror;
     struct model_owner owner;
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     note_all(api, MODEL_KIND_PODDISRUPTIONBUDGET, namespace_name);
     if (pod.size_bytes == 0) {
         for (enum model_kind kind = 0; kind < MODEL_KINDS_COUNT; kind++)
@@ -305,7 +305,7 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
 static bool status_find_object(struct api *api, const char *key,
                                char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct core_object stored, object;
+    struct store_object stored, object;
     uint8_t uid[16];
     if (!model_status_is_key(key) || !core_object(api->host.core, key, &stored) ||
         !model_status_subject(stored.body, ret_key))

@@ -172,7 +172,7 @@ static struct write_digest facts_of(const struct write *write)
     struct api *api = write->api;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object stored = {.key = NULL}, status = {.key = NULL};
+    struct store_object stored = {.key = NULL}, status = {.key = NULL};
     const bool has_key = write_path_key(write, &key);
     if (has_key)
         (void)core_raw_object(api->host.core, model_key_format(&key, text), &stored);

@@ -19,7 +19,7 @@ const char *status_key(const json_t *object, char text[static MODEL_KEY_TEXT_BYT
 bool status_is_stored(struct api *api, const char *namespace_name, const char *uid)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object stored;
+    struct store_object stored;
     return core_object(api->host.core, model_status_key(namespace_name, uid, key), &stored);
 }
 
@@ -31,7 +31,7 @@ uint64_t status_revision_of(const json_t *object)
 json_t *status_read_stored(struct api *api, const json_t *object, uint64_t *ret_changed_ms)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object stored;
+    struct store_object stored;
     if (!core_object(api->host.core, status_key(object, key), &stored))
         return NULL;
     json_t *body = present_body(api, &stored);

@@ -16,7 +16,7 @@ bool job_choose(struct api_request *request, const struct resource_path *path, j
                                         MODEL_LABEL_CONTROLLER_UID_LEGACY};
     char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     if (path->name == NULL || !model_key_of(&key, path->kind, path->namespace_name, path->name) ||
         !core_raw_object(request->api->host.core, model_key_format(&key, text), &object))
         return true;

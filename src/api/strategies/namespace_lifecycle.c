@@ -99,7 +99,7 @@ bool namespace_keep_trust(struct api_request *request, const struct resource_pat
     const char *name = object->key.name;
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     const struct trust was = trust_of(api, name), is = trust_parse(body);
-    struct core_object stored = {.key = NULL};
+    struct store_object stored = {.key = NULL};
     buf_auto_t text = BUF_INIT;
     if (!may_change_trust(request, object, was, is))
         return false;

@@ -28,7 +28,7 @@ bool pipeline_choose(struct api_request *request, const struct resource_path *pa
 /* ---- PipelineRuns */
 
 static bool find(struct api *api, enum model_kind kind, const char *namespace_name,
-                 const char *name, struct model_key *ret_key, struct core_object *ret_object)
+                 const char *name, struct model_key *ret_key, struct store_object *ret_object)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (namespace_name[0] == '\0')
@@ -61,7 +61,7 @@ bool pipelinerun_choose(struct api_request *request, const struct resource_path 
     struct api *api = request->api;
     const char *pipeline = field_text(json, "spec.pipeline");
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     json_auto_t *source = NULL;
     bool steps = field_at(json, "spec.steps") != NULL;
     if (find(api, MODEL_KIND_PIPELINERUN, path->namespace_name, field_text(json, "metadata.name"),

@@ -272,7 +272,7 @@ static bool fits_rbac_limit(struct api_request *request, const struct model_obje
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!kind->namespaced && access_is_owner(&request->user))
         return true;
-    struct core_object stored;
+    struct store_object stored;
     const struct rbac_usage max = rbac_usage_max(kind);
     const struct rbac_usage used = rbac_index_usage(request->api, kind, key->namespace_name);
     const struct rbac_usage before =
@@ -323,7 +323,7 @@ bool escalation_allows_binding(struct api_request *request, const struct model_o
     struct role role;
     bool exists = rbac_role_key(binding, object->key.namespace_name, key);
     if (exists && !roles_find_computed(request->api, key, &role)) {
-        struct core_object found;
+        struct store_object found;
         if (core_object(request->api->host.core, key, &found))
             stored = model_stored_parse(found.body.data, found.body.size_bytes);
         role = (struct role){.rules = json_object_get(stored, "rules")};
@@ -341,7 +341,7 @@ struct role_bindings {
     json_t *items;
 };
 
-static bool collect_role_binding(void *context, const struct core_object *object)
+static bool collect_role_binding(void *context, const struct store_object *object)
 {
     const struct role_bindings *bindings = context;
     json_auto_t *binding = model_body_parse(object->body);

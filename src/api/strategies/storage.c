@@ -26,7 +26,7 @@ void ephemeral_volumes_warn(struct api_request *request, const struct model_kind
         const char *name = model_claim_lacks_class(claim)
                                ? core_default_storage_class(core)
                                : field_text(claim, "spec.storageClassName");
-        struct core_object class;
+        struct store_object class;
         if (claim != NULL && name != NULL &&
             lookup_object(core, &model_kind_storageclass, "", name, &class) &&
             model_class_decode(class.body).is_external)
@@ -47,11 +47,11 @@ struct handle_search {
 
 static bool has_pods(const struct core *core, const json_t *volume)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     return volume_find_pvc(core, volume, &pvc) && core_pvc_is_in_use(core, pvc.key);
 }
 
-static bool note_handle(void *context, const struct core_object *pv)
+static bool note_handle(void *context, const struct store_object *pv)
 {
     struct handle_search *search = context;
     const char *name = strrchr(pv->key, '/') + 1;
@@ -73,7 +73,7 @@ bool volume_admit(struct api_request *request, const struct model_object *object
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     struct handle_search search = {core, object->key.name, .source = model_volume_source(body)};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object current;
+    struct store_object current;
     json_auto_t *volume = model_body_parse(body);
     json_auto_t *stored =
         lookup_object(core, &model_kind_persistentvolume, "", search.name, &current)

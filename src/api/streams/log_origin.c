@@ -16,7 +16,7 @@
 struct log_scope log_scope_of(struct api *api, const char *namespace_name)
 {
     struct log_scope scope = {.id = ""};
-    struct core_object object;
+    struct store_object object;
     /* A built-in namespace lasts as long as the cluster, whether or not it is stored. */
     if (namespace_is_builtin(namespace_name)) {
         (void)snprintf(scope.id, sizeof(scope.id), "%s", api->host.cluster_id);
@@ -42,7 +42,7 @@ static json_t *owners_of(struct api *api, const uint8_t pod_uid[static 16])
     const struct wire_assignment *assignment = core_assignment_of_pod(api->host.core, pod_uid);
     json_t *keys = json_array();
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct core_object workload;
+    struct store_object workload;
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (assignment == NULL || !model_workload_key(assignment->workload_key, &key))

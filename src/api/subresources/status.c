@@ -71,7 +71,7 @@ static bool read_current(struct write *write)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object stored;
+    struct store_object stored;
     if (!write_path_key(write, &key) ||
         !write_keep(&write->current, object_find(write->api, &write->path)))
         return write_lacks_object(write);
@@ -380,7 +380,7 @@ static bool changes_metadata(const struct write *write)
 static bool is_stored(const struct write *write)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     return !write->path.kind->writable ||
            core_raw_object(write->api->host.core, object_key_of(write, text), &object);
 }

@@ -149,7 +149,7 @@ static void adopt_local(struct api_request *request)
         .exchange = strcmp(query(request, "exchange"), "true") == 0,
         .discard = strcmp(query(request, "discard"), "true") == 0};
     struct model_key key;
-    struct core_object pvc;
+    struct store_object pvc;
     struct model_binding binding;
     (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(request, "volume"));
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(request, "namespace"),

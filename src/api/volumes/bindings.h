@@ -6,7 +6,7 @@
 #include "model/object/volume.h"
 
 /* Reads this node's VolumeBinding of the PVC. Returns false if the PVC is not bound. */
-bool binding_find(struct api *api, const struct core_object *pvc,
+bool binding_find(struct api *api, const struct store_object *pvc,
                   struct model_binding *ret_binding);
 
 #endif

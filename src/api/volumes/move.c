@@ -127,7 +127,7 @@ static void abandon(void *state)
 /* ---- The request */
 
 /* Looks up the PVC in the request. Returns false after sending an error response. */
-static bool find_pvc(struct api_request *request, struct core_object *ret_pvc)
+static bool find_pvc(struct api_request *request, struct store_object *ret_pvc)
 {
     const char *namespace_name = request_query(request, "namespace");
     const char *name = request_query(request, "claim");
@@ -154,7 +154,7 @@ static uint64_t find_target(struct api_request *request)
 static void submit_move(struct api_request *request, struct volume_request wanted)
 {
     struct api *api = request->api;
-    struct core_object pvc;
+    struct store_object pvc;
     if (!find_pvc(request, &pvc))
         return;
     struct move *move =
@@ -215,7 +215,7 @@ void volumes_precopy(struct api_request *request)
 
 void volumes_copy(struct api_request *request)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     struct model_binding binding;
     uint64_t to = relay_self(request->api);
     if (!find_pvc(request, &pvc))

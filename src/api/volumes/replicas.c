@@ -18,7 +18,7 @@ struct listing {
     json_t *items;
 };
 
-static bool add_replica(void *context, const struct core_object *object)
+static bool add_replica(void *context, const struct store_object *object)
 {
     const struct listing *listing = context;
     struct model_replica replica;
@@ -49,7 +49,7 @@ static bool add_replica(void *context, const struct core_object *object)
     return true;
 }
 
-static json_t *list_replicas(struct api *api, const struct core_object *pvc,
+static json_t *list_replicas(struct api *api, const struct store_object *pvc,
                              const struct model_binding *binding,
                              const struct model_replication *plan)
 {
@@ -60,7 +60,7 @@ static json_t *list_replicas(struct api *api, const struct core_object *pvc,
     return listing.items;
 }
 
-static bool note_failover(void *context, const struct core_object *object)
+static bool note_failover(void *context, const struct store_object *object)
 {
     struct model_replica *last = context, replica;
     if (model_replica_read(object->body, &replica) && replica.failover.epoch > last->failover.epoch)
@@ -69,7 +69,7 @@ static bool note_failover(void *context, const struct core_object *object)
 }
 
 /* Finds the VolumeReplica with the PVC's last failover. Returns false if there was none. */
-static bool find_last_failover(struct api *api, const struct core_object *pvc,
+static bool find_last_failover(struct api *api, const struct store_object *pvc,
                                struct model_replica *ret_replica)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -79,7 +79,7 @@ static bool find_last_failover(struct api *api, const struct core_object *pvc,
     return ret_replica->failover.epoch != 0;
 }
 
-static json_t *present_last_failover(struct api *api, const struct core_object *pvc)
+static json_t *present_last_failover(struct api *api, const struct store_object *pvc)
 {
     struct model_replica replica;
     if (!find_last_failover(api, pvc, &replica))
@@ -98,7 +98,7 @@ static const char *explain_absence(const struct model_binding *binding)
     return NULL;
 }
 
-json_t *replicas_status(struct api *api, const struct core_object *pvc,
+json_t *replicas_status(struct api *api, const struct store_object *pvc,
                         const struct model_binding *binding)
 {
     struct model_replication plan;
@@ -171,12 +171,12 @@ static void put_failover(struct samples *samples, const struct model_key *pvc,
         put_seconds(&samples->losses, failover->lost_ms);
 }
 
-static bool sample_volume(void *context, const struct core_object *object)
+static bool sample_volume(void *context, const struct store_object *object)
 {
     struct samples *samples = context;
     struct model_replication plan;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct core_object pvc;
+    struct store_object pvc;
     struct model_key key;
     struct model_replica promoted;
     if (!model_replication_read(object->body, &plan) || plan.node != relay_self(samples->api) ||
@@ -229,7 +229,7 @@ static bool find_claim(struct api_request *request, char ret_key[static MODEL_KE
     const char *namespace_name = request_query(request, "namespace");
     const char *name = request_query(request, "claim");
     struct model_key key;
-    struct core_object pvc;
+    struct store_object pvc;
     if (name != NULL &&
         model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                       namespace_name != NULL ? namespace_name : "default", name) &&
@@ -251,7 +251,7 @@ static void respond_result(struct api_request *request, json_t *json, const stru
 static json_t *with_backups(const struct api_request *request, const char *claim_key, json_t *plan)
 {
     struct model_key key;
-    struct core_object pvc;
+    struct store_object pvc;
     JSON_ARRAY_FOREACH (claim, field_at(plan, "claims"))
         if (model_key_parse(claim_key, &key) &&
             lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,

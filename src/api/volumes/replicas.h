@@ -7,7 +7,7 @@
 
 /* Returns a new reference to a bound PVC's status.shoal.replication, or NULL if nobody has said how
  * many replicas it should have. */
-json_t *replicas_status(struct api *api, const struct core_object *pvc,
+json_t *replicas_status(struct api *api, const struct store_object *pvc,
                         const struct model_binding *binding);
 /* Appends the metrics of the replicated volumes that are bound to this node. O(replicas). */
 void replicas_put_metrics(struct api *api, struct buf *out);

@@ -30,7 +30,7 @@ static bool has_needed_replica(const struct search *search, const char *pvc_key,
 {
     const struct core *core = search->api->host.core;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     struct core_member member;
     struct model_replica replica;
     return model_replica_key(pvc_key, binding->claim_uid, search->node, key) &&
@@ -39,7 +39,7 @@ static bool has_needed_replica(const struct search *search, const char *pvc_key,
            (!core_member(core, binding->node, &member) || member.status != CORE_MEMBER_ALIVE);
 }
 
-static bool note_pvc(void *context, const struct core_object *pvc)
+static bool note_pvc(void *context, const struct store_object *pvc)
 {
     struct search *search = context;
     struct model_binding binding;
@@ -128,7 +128,7 @@ struct removal_search {
     char replica_node[MODEL_NAMESPACE_CHARS_MAX + 1];
 };
 
-static bool note_other_replica(void *context, const struct core_object *object)
+static bool note_other_replica(void *context, const struct store_object *object)
 {
     struct removal_search *search = context;
     struct model_replica replica;
@@ -141,7 +141,7 @@ static bool note_other_replica(void *context, const struct core_object *object)
     return false;
 }
 
-static json_t *describe_bound(struct removal_search *search, const struct core_object *pvc,
+static json_t *describe_bound(struct removal_search *search, const struct store_object *pvc,
                               const struct model_key *key)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -159,7 +159,7 @@ static json_t *describe_bound(struct removal_search *search, const struct core_o
                         key->name, key->namespace_name);
 }
 
-static bool note_removed_pvc(void *context, const struct core_object *pvc)
+static bool note_removed_pvc(void *context, const struct store_object *pvc)
 {
     struct removal_search *search = context;
     struct model_binding binding;
@@ -188,7 +188,7 @@ static const char *provisioned_node(const json_t *volume)
 }
 
 /* Records a PersistentVolume that Shoal keeps on the node although no PVC uses it. */
-static bool note_retained(void *context, const struct core_object *object)
+static bool note_retained(void *context, const struct store_object *object)
 {
     struct removal_search *search = context;
     json_auto_t *volume = model_stored_parse(object->body.data, object->body.size_bytes);
@@ -203,7 +203,7 @@ static bool note_retained(void *context, const struct core_object *object)
     return true;
 }
 
-static bool note_pinned(void *context, const struct core_object *pv)
+static bool note_pinned(void *context, const struct store_object *pv)
 {
     struct removal_search *search = context;
     char name[MODEL_NAME_CHARS_MAX + 1];

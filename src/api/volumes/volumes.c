@@ -102,21 +102,21 @@ static void keep_provisioner(json_t *json, const json_t *stored)
 
 /* ---- Bindings */
 
-bool binding_find(struct api *api, const struct core_object *pvc, struct model_binding *ret_binding)
+bool binding_find(struct api *api, const struct store_object *pvc, struct model_binding *ret_binding)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     return model_binding_key(pvc->key, pvc->uid, key) &&
            core_object(api->host.core, key, &object) &&
            model_binding_read(object.body, ret_binding);
 }
 
 /* Gets the name of the volume that the PVC is bound to or has reserved. */
-static bool find_volume_name(struct api *api, const struct core_object *pvc,
+static bool find_volume_name(struct api *api, const struct store_object *pvc,
                              char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     return ((model_binding_key(pvc->key, pvc->uid, key) &&
              core_object(api->host.core, key, &object)) ||
             (model_reservation_key(pvc->key, pvc->uid, key) &&
@@ -127,7 +127,7 @@ static bool find_volume_name(struct api *api, const struct core_object *pvc,
 /* Returns a new reference to the PersistentVolume with this name, or NULL. */
 static json_t *read_volume(struct api *api, const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     return lookup_object(api->host.core, &model_kind_persistentvolume, "", name, &object)
                ? present_body(api, &object)
                : NULL;
@@ -140,7 +140,7 @@ static bool is_user_defined(const json_t *volume)
            (field_at(volume, "spec.csi") == NULL || model_volume_is_external(volume));
 }
 
-void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
+void pvc_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     char volume[MODEL_NAME_CHARS_MAX + 1];
     add_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
@@ -152,7 +152,7 @@ void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
 /* Removes the values that `pvc_enrich` added, if the client only sent them back. */
 bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     char volume[MODEL_NAME_CHARS_MAX + 1];
     bool exists = path->name != NULL &&
                   lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
@@ -184,10 +184,10 @@ static uint64_t requested_bytes(struct bytes pvc)
 }
 
 /* A class that is not stored stands for the built-in one, if Shoal has provisioned the volume. */
-static bool allows_expansion(struct api *api, const struct core_object *pvc, const char *name)
+static bool allows_expansion(struct api *api, const struct store_object *pvc, const char *name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object class;
+    struct store_object class;
     if (model_claim_class_key(pvc->body, key) && core_object(api->host.core, key, &class))
         return model_class_decode(class.body).allows_expansion;
     json_auto_t *volume = read_volume(api, name);
@@ -198,7 +198,7 @@ static bool allows_expansion(struct api *api, const struct core_object *pvc, con
 static void warn_of_class(struct api_request *request, struct bytes body)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object class;
+    struct store_object class;
     struct model_volume_policy policy;
     const bool is_external = model_claim_class_key(body, key) &&
                              core_object(request->api->host.core, key, &class) &&
@@ -217,7 +217,7 @@ bool pvc_admit(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     char key[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
-    struct core_object pvc;
+    struct store_object pvc;
     warn_of_class(request, body);
     if (!core_object(request->api->host.core, model_key_format(&object->key, key), &pvc) ||
         !find_volume_name(request->api, &pvc, volume) ||
@@ -256,7 +256,7 @@ static const char *node_name_of(struct api *api, const struct model_binding *bin
     return is_known ? nodes_name(api, binding->node, text) : binding->node_name;
 }
 
-static json_t *placement_status(struct api *api, const struct core_object *object)
+static json_t *placement_status(struct api *api, const struct store_object *object)
 {
     struct model_binding binding;
     char name[256];
@@ -269,7 +269,7 @@ static json_t *placement_status(struct api *api, const struct core_object *objec
     return status;
 }
 
-json_t *pvc_status(struct api *api, const struct core_object *object)
+json_t *pvc_status(struct api *api, const struct store_object *object)
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
     if (!find_volume_name(api, object, name))
@@ -292,15 +292,15 @@ struct holder_search {
     const struct core *core;
     const char *volume;
     bool found;
-    struct core_object binding;
+    struct store_object binding;
 };
 
 static bool is_lapsed_reservation(const struct holder_search *search,
-                                  const struct core_object *object)
+                                  const struct store_object *object)
 {
     struct model_binding binding;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct core_object pvc, pv;
+    struct store_object pvc, pv;
     return !model_binding_read(object->body, &binding) &&
            model_owners_of(object->body, owners) > 0 &&
            core_object(search->core, owners[0].key, &pvc) &&
@@ -308,7 +308,7 @@ static bool is_lapsed_reservation(const struct holder_search *search,
            !model_reservation_holds(pv.body, pvc.body, pvc.key, pvc.uid);
 }
 
-static bool note_holder(void *context, const struct core_object *object)
+static bool note_holder(void *context, const struct store_object *object)
 {
     struct holder_search *search = context;
     char volume[MODEL_NAME_CHARS_MAX + 1];
@@ -319,7 +319,7 @@ static bool note_holder(void *context, const struct core_object *object)
 }
 
 /* Finds a binding or a reservation that refers to this user-created volume. O(bindings). */
-static bool find_holder(struct api *api, const json_t *volume, struct core_object *ret_binding)
+static bool find_holder(struct api *api, const json_t *volume, struct store_object *ret_binding)
 {
     struct holder_search search = {.core = api->host.core,
                                    .volume = field_text(volume, "metadata.name")};
@@ -334,7 +334,7 @@ static bool find_holder(struct api *api, const json_t *volume, struct core_objec
  * because the volume passes on to the namespace's next PVC. */
 static json_t *claim_ref_of(struct api *api, const json_t *volume)
 {
-    struct core_object binding;
+    struct store_object binding;
     struct model_owner owners[MODEL_OWNERS_MAX];
     struct model_key key;
     char uid[MODEL_UID_TEXT_BYTES];
@@ -348,7 +348,7 @@ static json_t *claim_ref_of(struct api *api, const json_t *volume)
                      key.namespace_name, "uid", model_uid_format(owners[0].uid, uid));
 }
 
-void volume_enrich(struct api *api, const struct core_object *object, json_t *json)
+void volume_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
     json_t *claim_ref = claim_ref_of(api, json);
     (void)object;
@@ -359,7 +359,7 @@ void volume_enrich(struct api *api, const struct core_object *object, json_t *js
         show_class(json);
 }
 
-bool volume_find_pvc(const struct core *core, const json_t *volume, struct core_object *ret_pvc)
+bool volume_find_pvc(const struct core *core, const json_t *volume, struct store_object *ret_pvc)
 {
     uint8_t uid[16];
     return lookup_object(core, &model_kind_persistentvolumeclaim,
@@ -371,7 +371,7 @@ bool volume_find_pvc(const struct core *core, const json_t *volume, struct core_
 
 static bool has_pvc(struct api *api, const json_t *volume)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     return volume_find_pvc(api->host.core, volume, &pvc);
 }
 
@@ -419,11 +419,11 @@ static bool is_released(struct api *api, const json_t *volume)
                : !has_pvc(api, volume);
 }
 
-json_t *volume_status(struct api *api, const struct core_object *object)
+json_t *volume_status(struct api *api, const struct store_object *object)
 {
     json_auto_t *json = present_body(api, object);
     const char *phase = "Available";
-    struct core_object binding;
+    struct store_object binding;
     wall_ms_t since_wall_ms = object->created_wall_ms;
     if (field_text(json, "spec.claimRef.uid")[0] != '\0') {
         phase = is_released(api, json) ? "Released" : "Bound";

@@ -65,7 +65,7 @@ static json_t *last_object(struct api *api, const struct resource_path *path, st
         !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return NULL;
     memo_auto_t memo = {.pool = NULL};
-    struct core_object view = {.memo = &memo,
+    struct store_object view = {.memo = &memo,
                                .key = model_key_format(&key, text),
                                .version = object.version,
                                .generation = object.generation,
@@ -194,7 +194,7 @@ static json_t *find_namesake(const struct rendering *rendering, uint64_t uid_has
 {
     struct namesake_search search = {rendering, uid_hash, NULL};
     const struct core *core = rendering->api->host.core;
-    struct core_object object;
+    struct store_object object;
     core_each_assignment_by_name(core, rendering->path.namespace_name, rendering->path.name,
                                  match_namesake, &search);
     if (search.pod != NULL || !core_object(core, rendering->report->key, &object))
@@ -277,7 +277,7 @@ static void render_key(struct api *api, const struct change_report *report,
     const struct logged_object *known = known_of(&rendering);
     bool existed = known != NULL ? known->exists : report->existed;
     json_auto_t *item = unshare(object_find(api, &rendering.path));
-    struct core_object stored;
+    struct store_object stored;
     if (report->kind->standalone && known == NULL && item == NULL && !report->vanished &&
         !core_object(api->host.core, report->key, &stored))
         return; /* The mirror of a hidden pod was deleted. */

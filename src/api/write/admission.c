@@ -26,7 +26,7 @@
 
 static struct bytes object_body(struct api *api, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(api->host.core, key, &object) ? object.body : (struct bytes){.data = NULL};
 }
 
@@ -91,7 +91,7 @@ static bool hash_is_unique(struct api_request *request, const struct model_kind_
                            const char *key, struct bytes after)
 {
     struct hash_search search = {.core = request->api->host.core};
-    struct core_object stored;
+    struct store_object stored;
     struct model_workload next;
     struct error ignored = ERROR_INIT;
     if (!core_object(search.core, key, &stored) ||
@@ -140,7 +140,7 @@ struct existing {
     size_t checked_count, named_count;
 };
 
-static bool check_existing(void *context, const struct core_object *object)
+static bool check_existing(void *context, const struct store_object *object)
 {
     struct existing *existing = context;
     struct model_issues issues = {.items = NULL};

@@ -61,7 +61,7 @@ bool authors_record(struct write *write)
     const struct model_kind_info *kind = write->path.kind;
     const struct bytes after = {(const uint8_t *)write->object.canonical, write->object.size_bytes};
     const bool is_person = request->user.creators.count > 0;
-    struct core_object stored = {.body = {.data = NULL}};
+    struct store_object stored = {.body = {.data = NULL}};
     buf_auto_t name = BUF_INIT, authors = BUF_INIT;
     if (!model_kind_has_authors(kind))
         return true;

@@ -95,7 +95,7 @@ static void add_records(struct api *api, const struct resource_path *path, const
                         bool has_changed, json_t *body)
 {
     const struct definition *definition = definition_of(path->kind);
-    struct core_object current;
+    struct store_object current;
     model_custom_set_origin(definition->name, definition->uid, body);
     if (path->name == NULL || !core_raw_object(api->host.core, key, &current))
         return;

@@ -109,7 +109,7 @@ static bool check_deletion(struct write *write)
     const struct resource_path *path = &write->path;
     const struct api_kind *hooks = api_kind(path->kind);
     struct model_key key;
-    struct core_object stored;
+    struct store_object stored;
     if (!write_path_key(write, &key)) {
         respond_failure(request, 400, "BadRequest", NULL, "invalid object name");
         return false;

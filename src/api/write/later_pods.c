@@ -16,7 +16,7 @@
 
 static struct bytes object_body(struct api *api, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(api->host.core, key, &object) ? object.body : (struct bytes){.data = NULL};
 }
 
@@ -40,14 +40,14 @@ struct rollbacks {
     struct api_request *request;
     const char *key;
     const struct model_object *deployment;
-    struct core_object newest; /* The newest complete revision, if it has a body. */
+    struct store_object newest; /* The newest complete revision, if it has a body. */
     bool allowed;
 };
 
 /* Admits the Deployment as if the user had given it the revision's template. Only an explanation of
  * a denial is added to the warnings. */
 static bool restoring_is_allowed(const struct rollbacks *rollbacks,
-                                 const struct core_object *revision, bool with_usage)
+                                 const struct store_object *revision, bool with_usage)
 {
     struct api_request *request = rollbacks->request;
     struct model_object restored = {.key = rollbacks->deployment->key};
@@ -77,7 +77,7 @@ static bool restoring_is_allowed(const struct rollbacks *rollbacks,
 }
 
 /* A rollback can fail too, and users can delete revisions, so any revision may be restored. */
-static bool check_revision(void *context, const struct core_object *revision)
+static bool check_revision(void *context, const struct store_object *revision)
 {
     struct rollbacks *rollbacks = context;
     struct model_owner owners[MODEL_OWNERS_MAX];

@@ -23,7 +23,7 @@
 static bool complete_deletion(struct write *write)
 {
     struct model_key key;
-    struct core_object current;
+    struct store_object current;
     const json_t *finalizers = field_at(write->document, "metadata.finalizers");
     bool has_none = finalizers == NULL || json_is_null(finalizers) ||
                     (json_is_array(finalizers) && json_array_size(finalizers) == 0);
@@ -115,7 +115,7 @@ static bool divert_generated(struct write *write)
 static bool authorize_creation(struct write *write)
 {
     struct api_request *request = write->request;
-    struct core_object current;
+    struct store_object current;
     struct access_attrs create = access_attrs_of(request);
     create.verb = "create";
     return write->core_request.verb != CORE_APPLY || write->path.kind->unreplicated ||
@@ -144,7 +144,7 @@ static bool validate_update(struct write *write)
 {
     struct api_request *request = write->request;
     const struct model_kind_info *kind = model_kind_info(write->object.key.kind);
-    struct core_object current;
+    struct store_object current;
     if (write->core_request.verb == CORE_CREATE ||
         !core_raw_object(request->api->host.core, write->key, &current))
         return true;

@@ -48,7 +48,7 @@ static bool begin_storing(struct api_request *request, const struct model_object
 static struct bytes workload_of(struct api *api, const struct pod_target *target)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     if (target->is_active &&
         core_object(api->host.core, model_key_format(&target->workload, text), &object) &&
         memcmp(object.uid, target->mirror.workload_uid, sizeof(object.uid)) == 0)

@@ -11,7 +11,7 @@ static bool may_have_status(struct api *api, const struct resource_path *path)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     if (!status_may_be_stored(path->kind) || path->name == NULL ||
         !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return false;

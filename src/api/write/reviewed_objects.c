@@ -290,7 +290,7 @@ static json_t *show_result(struct write *write)
     const struct core_request *core_request = &write->core_request;
     const json_t *old = write->current;
     memo_auto_t memo = {.pool = NULL};
-    struct core_object view = {.created_wall_ms = write->request->arrived_wall_ms};
+    struct store_object view = {.created_wall_ms = write->request->arrived_wall_ms};
     const bool is_stored = core_request->verb != CORE_CREATE &&
                            core_raw_object(api->host.core, core_request->key, &view);
     if (old == NULL)

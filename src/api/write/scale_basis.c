@@ -31,7 +31,7 @@ bool scale_basis_record(struct write *write)
 {
     struct model_object *object = &write->object;
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    struct core_object stored = {.key = NULL}, decision = {.key = NULL};
+    struct store_object stored = {.key = NULL}, decision = {.key = NULL};
     if (!write->path.kind->scalable || write->path.kind->is_custom)
         return true;
     const bool exists = core_object(write->api->host.core, write->key, &stored);

@@ -100,7 +100,7 @@ static bool is_directory(const struct model_volume *volume)
 /* Returns the access modes of the volume's PVC, or 0 if it has none or that does not exist yet. */
 static model_access_modes_t modes_of(const struct writer_check *check)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     if (check->volume->kind != MODEL_VOLUME_CLAIM)
         return 0;
     if (check->new_claim != NULL)
@@ -125,7 +125,7 @@ static bool add_autoscaler(struct writer *writer, struct bytes autoscaler)
     return true;
 }
 
-static bool visit_autoscaler(void *context, const struct core_object *object)
+static bool visit_autoscaler(void *context, const struct store_object *object)
 {
     struct writer *writer = context;
     const char *name = writer->spec.name;
@@ -175,7 +175,7 @@ static bool writer_load(struct api *api, struct bytes body, struct writer *write
 }
 
 /* Returns true if the object mentions the PVC, and its pods are not those of another workload. */
-static bool may_mount(const struct core_object *object, const char *claim)
+static bool may_mount(const struct store_object *object, const char *claim)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     return memmem(object->body.data, object->body.size_bytes, claim, strlen(claim)) != NULL &&
@@ -185,7 +185,7 @@ static bool may_mount(const struct core_object *object, const char *claim)
 }
 
 static void each_workload(struct writer_check *check, const char *namespace_name,
-                          bool (*visit)(void *context, const struct core_object *object))
+                          bool (*visit)(void *context, const struct store_object *object))
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int i = 0; i < MODEL_KINDS_COUNT && !check->has_warned; i++) {
@@ -215,7 +215,7 @@ static bool are_second_instances(const struct writer *a, const struct writer *b,
 }
 
 /* Warns only about the write that causes the conflict. */
-static bool warn_of_other(void *context, const struct core_object *object)
+static bool warn_of_other(void *context, const struct store_object *object)
 {
     struct writer_check *check = context;
     const struct writer *own = &check->after;
@@ -319,7 +319,7 @@ static void check_autoscaler(struct writer_check *check, const char *namespace_n
     json_auto_t *json = model_body_parse(autoscaler);
     const struct model_kind_info *kind =
         model_kind_find(field_text(json, "spec.scaleTargetRef.kind"));
-    struct core_object target;
+    struct store_object target;
     if (kind != NULL && kind->scalable &&
         lookup_object(api->host.core, kind, namespace_name,
                       field_text(json, "spec.scaleTargetRef.name"), &target) &&
@@ -329,7 +329,7 @@ static void check_autoscaler(struct writer_check *check, const char *namespace_n
 }
 
 /* Workloads can be created before their PVC, and their pods then start together. */
-static bool check_waiting_workload(void *context, const struct core_object *object)
+static bool check_waiting_workload(void *context, const struct store_object *object)
 {
     struct writer_check *check = context;
     if (may_mount(object, check->new_claim) &&

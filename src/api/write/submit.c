@@ -72,7 +72,7 @@ static void respond_result(const struct write *write, const char *result, int st
                        json, respond_json);
 }
 
-static void respond_object(const struct write *write, const struct core_object *object,
+static void respond_object(const struct write *write, const struct store_object *object,
                            bool is_same)
 {
     const bool dry_run = write->core_request.dry_run;
@@ -109,7 +109,7 @@ static void respond_stored(const struct write *write)
         respond_success(write->request);
     } else {
         memo_auto_t memo = {.pool = NULL};
-        struct core_object view = {
+        struct store_object view = {
             .memo = &memo,
             .key = write->key,
             .version = object.version,
@@ -130,7 +130,7 @@ static void respond_dry_run(const struct write *write)
 {
     struct api *api = write->api;
     memo_auto_t memo = {.pool = NULL};
-    struct core_object view = {.created_wall_ms = api_now(api).wall_ms};
+    struct store_object view = {.created_wall_ms = api_now(api).wall_ms};
     const bool exists = core_raw_object(api->host.core, write->key, &view);
     const struct bytes body = write->core_request.body;
     const bool is_same = exists && bytes_equal(view.body, body);
@@ -167,7 +167,7 @@ static bool respond_committed(struct write *write)
 /* Returns the version of `key` on this node, or 0 if there is no such object. */
 static uint64_t current_hlc(const struct api *api, const char *key)
 {
-    struct core_object current;
+    struct store_object current;
     return key != NULL && core_raw_object(api->host.core, key, &current) ? current.version.hlc : 0;
 }
 
@@ -184,7 +184,7 @@ static bool was_outdated(const struct write *write, enum error_code code)
 
 /* An object and its status share a resourceVersion, so a write of either depends on both. `current`
  * is the stored version of the request's key, or NULL. */
-static void add_companion(struct write *write, const struct core_object *current)
+static void add_companion(struct write *write, const struct store_object *current)
 {
     struct core_request *request = &write->core_request;
     bool has_companion =
@@ -201,7 +201,7 @@ static void add_companion(struct write *write, const struct core_object *current
 /* A write that changes nothing must not make a new version by dropping the mark of a rotation. */
 static void keep_reseal_mark(struct write *write, struct buf *sealed)
 {
-    struct core_object current;
+    struct store_object current;
     struct model_reseal change;
     if (!core_object(write->api->host.core, write->key, &current) ||
         !model_reseal_read(current.body, &change))
@@ -247,7 +247,7 @@ static bool record_base(struct write *write)
 {
     const struct model_kind_info *kind = write->path.kind;
     struct core_request *request = &write->core_request;
-    struct core_object current;
+    struct store_object current;
     uint8_t pod_uid[16];
     ASSERT(request->key == write->key);
     if (kind->unreplicated)

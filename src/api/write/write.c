@@ -148,7 +148,7 @@ void write_object(struct api_request *request)
 /* ---- Patches */
 
 static json_t *present_current(struct api_request *request, const struct model_kind_info *kind,
-                               const struct core_object *object)
+                               const struct store_object *object)
 {
     json_t *json = present_object(request->api, object, kind);
     if (conversion_require(request, kind, &json))
@@ -163,7 +163,7 @@ json_t *write_current(struct write *write)
     const struct resource_path *path = &write->path;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     const bool has_key = write_path_key(write, &key);
     if (has_key && core_raw_object(write->api->host.core, model_key_format(&key, text), &object))
         return present_current(request, path->kind, &object);

@@ -34,7 +34,7 @@ const struct store_object *core_get(const struct core *core, const char *key)
     return store_object(core->store, key);
 }
 
-bool core_object(const struct core *core, const char *key, struct core_object *ret_object)
+bool core_object(const struct core *core, const char *key, struct store_object *ret_object)
 {
     const struct store_object *object = store_object(core->store, key);
     if (object != NULL)
@@ -42,7 +42,7 @@ bool core_object(const struct core *core, const char *key, struct core_object *r
     return object != NULL;
 }
 
-bool core_raw_object(const struct core *core, const char *key, struct core_object *ret_object)
+bool core_raw_object(const struct core *core, const char *key, struct store_object *ret_object)
 {
     const struct store_object *object = store_raw_object(core->store, key);
     if (object != NULL)
@@ -78,7 +78,7 @@ void core_each_object_after(const struct core *core, const char *prefix, const c
     store_each_object_after(core->store, prefix, after, visit, context);
 }
 
-uint64_t core_revision(const struct core *core, const struct core_object *object)
+uint64_t core_revision(const struct core *core, const struct store_object *object)
 {
     return store_revision(core->store, object);
 }
@@ -128,7 +128,7 @@ void core_each_assignment_of(const struct core *core, const uint8_t workload_uid
     store_each_assignment_of(core->store, workload_uid, visit, context);
 }
 
-void core_each_assignment_after(const struct core *core, const struct core_assignment_cursor *place,
+void core_each_assignment_after(const struct core *core, const struct store_assignment_cursor *place,
                                 core_assignment_visit visit, void *context)
 {
     store_each_assignment_after(core->store, place, visit, context);

@@ -32,7 +32,7 @@ static struct seen observe(struct sim *sim)
     struct error error = ERROR_INIT;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct seen seen = {.weight = 0};
-    struct core_object object;
+    struct store_object object;
     struct model_ingress ingress;
     if (!core_object(core, KEY, &object) || model_ingress_decode(object.body, &ingress, &error) < 0)
         return seen;
@@ -110,7 +110,7 @@ static void check_failure(struct sim *sim, const uint8_t workload_uid[static 16]
 void check_canary(struct sim *sim)
 {
     struct prng prng;
-    struct core_object workload;
+    struct store_object workload;
     prng_seed(&prng, hash64_pair(sim->options.seed, 24));
     uint32_t number = (uint32_t)prng_below(&prng, sim->workloads_count);
     if (prng_below(&prng, SEEDS_CHECKED) != 0 || !sim_await_quiet(sim, "before a canary"))

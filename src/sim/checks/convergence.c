@@ -28,7 +28,7 @@ static bool note_holder(void *context, const struct wire_assignment *assignment)
 
 bool workload_settled(struct core *core, const char *key, char *reason)
 {
-    struct core_object object;
+    struct store_object object;
     struct error error = ERROR_INIT;
     struct holders holders = {.all_ready = true, .all_current = true};
     if (!core_object(core, key, &object))

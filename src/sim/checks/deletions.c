@@ -51,7 +51,7 @@ static size_t find(const struct clients *clients, const uint8_t uid[static 16])
 static size_t find_usable(const struct clients *clients, const struct sim_node *node,
                           enum name name)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(node->core, keys[name], &object) && !model_deletion_of(object.body).marked
                ? find(clients, object.uid)
                : NONE;
@@ -86,7 +86,7 @@ static void put(struct clients *clients, struct sim_node *node, const struct cre
 
 static void create(struct clients *clients, struct sim_node *node, enum name name)
 {
-    struct core_object object;
+    struct store_object object;
     struct creation creation = {
         .name = name,
         .namespace_index = name != NAMESPACE ? find_usable(clients, node, NAMESPACE) : NONE,
@@ -101,7 +101,7 @@ static void create(struct clients *clients, struct sim_node *node, enum name nam
     clients->creations[clients->count++] = creation;
 }
 
-static bool note_duplicate(void *context, const struct core_object *version, bool lost)
+static bool note_duplicate(void *context, const struct store_object *version, bool lost)
 {
     struct clients *clients = context;
     (void)lost;
@@ -111,7 +111,7 @@ static bool note_duplicate(void *context, const struct core_object *version, boo
 
 static void act(struct clients *clients, struct sim_node *node)
 {
-    struct core_object object;
+    struct store_object object;
     uint64_t choice = prng_below(&clients->prng, NAMES_COUNT + 1);
     enum name name = choice < NAMES_COUNT ? (enum name)choice : NAMESPACE;
     if (!core_object(node->core, keys[name], &object)) {
@@ -168,7 +168,7 @@ struct search {
     bool found;
 };
 
-static bool find_version(void *context, const struct core_object *version, bool lost)
+static bool find_version(void *context, const struct store_object *version, bool lost)
 {
     struct search *search = context;
     (void)lost;
@@ -181,7 +181,7 @@ static void check(const struct clients *clients, const struct sim_node *node, si
     const struct creation *creation = &clients->creations[index];
     const char *key = keys[creation->name], *problem = NULL;
     struct search search = {.uid = creation->uid};
-    struct core_object object;
+    struct store_object object;
     bool is_current =
         core_object(node->core, key, &object) && memcmp(object.uid, creation->uid, 16) == 0;
     core_each_version(node->core, key, find_version, &search);

@@ -41,7 +41,7 @@ static void apply_in_partition(struct sim *sim, struct prng *prng)
 
 static bool is_current(const struct sim_node *node, const struct sim_volume *volume)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     return core_object(node->core, volume->pvc_key, &pvc) &&
            memcmp(pvc.uid, volume->pvc_uid, sizeof(pvc.uid)) == 0;
 }

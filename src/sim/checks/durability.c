@@ -121,7 +121,7 @@ void durability_acknowledged(struct sim *sim, uint32_t workload, const struct wi
 void durability_check(struct sim *sim, const struct sim_node *node, uint32_t workload)
 {
     const struct sim_acked_write *acked = &sim->durability->of[workload];
-    struct core_object object;
+    struct store_object object;
     bool kept = acked->version.hlc == 0 ||
                 (core_object(node->core, sim->workloads[workload].key, &object) &&
                  object.version.hlc >= acked->version.hlc);

@@ -107,7 +107,7 @@ static bool await_replicas(struct eviction_race *eviction)
 static bool create_workload(struct eviction_race *eviction)
 {
     struct race *race = &eviction->race;
-    struct core_object object;
+    struct store_object object;
     char workload[320], budget[256];
     const unsigned unavailable_max = (unsigned)prng_between(&race->prng, 1, 2);
     const bool has_minimum = prng_below(&race->prng, 2) == 0;

@@ -49,7 +49,7 @@ static bool sample_pod(void *context, const struct wire_assignment *pod)
     return sample->is_uniform;
 }
 
-static bool is_rolled_out(const struct core_object *object, const struct rollout_sample *sample)
+static bool is_rolled_out(const struct store_object *object, const struct rollout_sample *sample)
 {
     struct model_workload spec;
     struct error error = ERROR_INIT;
@@ -65,7 +65,7 @@ static bool is_rolled_out(const struct core_object *object, const struct rollout
     return is_done;
 }
 
-static bool sample_workload(void *context, const struct core_object *object)
+static bool sample_workload(void *context, const struct store_object *object)
 {
     struct sim_node *node = context;
     struct sim_finished *finished = find_finished(node, object->uid);

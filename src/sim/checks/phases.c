@@ -77,7 +77,7 @@ static void schedule_tick(struct sim *sim)
 static void tend_moving_pod(struct sim *sim, struct sim_node *node)
 {
     static const char key[] = "pods/default/moving";
-    struct core_object object;
+    struct store_object object;
     const uint32_t tick = ++sim->phases->ticks_count;
     if (tick == WRITE_TICK)
         request_write(sim, node, CORE_APPLY, key,

@@ -40,7 +40,7 @@ static void apply(struct sim *sim, const char *key, uint32_t replicas, const cha
 /* Counts the workload's Ready pods on all nodes. */
 static uint32_t count_ready(struct sim *sim, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     uint32_t count = 0;
     if (!core_object(sim_any_core(sim, UINT32_MAX), key, &object))
         return 0;

@@ -76,7 +76,7 @@ static void observe_coordinator(struct race *race)
         quota->coordinator_changed = true;
 }
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(unsigned *)context;

@@ -38,7 +38,7 @@ void check_forget(struct sim_node *node)
  * another UID. */
 void check_object(struct sim *sim, struct sim_node *node, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
         struct sim_workload *workload = &sim->workloads[i];
         if (strcmp(workload->key, key) != 0)
@@ -94,10 +94,10 @@ struct object_comparison {
     const struct core *other;
 };
 
-static bool compare_object(void *context, const struct core_object *object)
+static bool compare_object(void *context, const struct store_object *object)
 {
     const struct object_comparison *comparison = context;
-    struct core_object other;
+    struct store_object other;
     if (!core_object(comparison->other, object->key, &other) ||
         !bytes_equal(object->body, other.body) || object->version.hlc != other.version.hlc)
         sim_break(comparison->sim, "invariant 4: m%u disagrees about %s with equal digests",
@@ -116,7 +116,7 @@ static void check_node(struct sim *sim, struct sim_node *node, struct core *refe
                      &(struct object_comparison){sim, node->index, node->core});
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
         const struct sim_workload *workload = &sim->workloads[i];
-        struct core_object object;
+        struct store_object object;
         bool there = core_object(node->core, workload->key, &object);
         durability_check(sim, node, i);
         static const uint8_t none[16];

@@ -59,7 +59,7 @@ struct rivalry {
     size_t pvcs_count, volumes_count, reserved_count;
 };
 
-static bool count_static_volume(void *context, const struct core_object *object)
+static bool count_static_volume(void *context, const struct store_object *object)
 {
     (void)object;
     ((struct rivalry *)context)->volumes_count++;
@@ -68,7 +68,7 @@ static bool count_static_volume(void *context, const struct core_object *object)
 
 static void note_rival(struct rivalry *rivalry, const struct core *core, const char *pvc_key)
 {
-    struct core_object object;
+    struct store_object object;
     char key[MODEL_KEY_TEXT_BYTES_MAX], *volume = rivalry->volumes[rivalry->reserved_count];
     if (!core_object(core, pvc_key, &object))
         return;

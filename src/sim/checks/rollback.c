@@ -19,7 +19,7 @@
 static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,
                         uint32_t *ret_replicas)
 {
-    struct core_object object;
+    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     if (!core_object(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key, &object) ||

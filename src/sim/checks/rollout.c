@@ -167,7 +167,7 @@ struct change {
 static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_change)
 {
     struct sim_rollout *rollout = &sim->rollout;
-    struct core_object object;
+    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     struct core *core = sim_any_core(sim, UINT32_MAX);

@@ -129,7 +129,7 @@ static bool find_replicas(struct shrink_race *shrink)
 static bool scale_up(struct shrink_race *shrink)
 {
     struct sim *sim = shrink->race.sim;
-    struct core_object object;
+    struct store_object object;
     char key[80], manifest[400];
     (void)snprintf(key, sizeof(key), "%s/" SHRINK_NAMESPACE "/s",
                    shrinking_kinds[shrink->kind].prefix);

@@ -18,7 +18,7 @@ static bool note_ready(void *context, const struct wire_assignment *assignment)
 
 void check_reasons_of(struct sim *sim, struct sim_node *node, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     struct ready_slots slots = {.ready = {false}};
@@ -43,7 +43,7 @@ struct back_off_search {
     bool found;
 };
 
-static bool find_back_off(void *context, const struct core_object *object)
+static bool find_back_off(void *context, const struct store_object *object)
 {
     struct back_off_search *search = context;
     struct model_workload spec;
@@ -59,7 +59,7 @@ static bool find_back_off(void *context, const struct core_object *object)
 }
 
 /* The pods of a DaemonSet all have slot 0, so the reason for slot 1 is that of a missing pod. */
-static bool find_daemon_back_off(void *context, const struct core_object *object)
+static bool find_daemon_back_off(void *context, const struct store_object *object)
 {
     struct back_off_search *search = context;
     char text[512];

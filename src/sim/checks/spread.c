@@ -18,7 +18,7 @@ static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[st
 
 void check_spread(struct sim *sim, uint32_t number, const char *when)
 {
-    struct core_object object;
+    struct store_object object;
     uint32_t most = 0, least = UINT32_MAX, most_at = 0, least_at = 0;
     if (number == SIM_NO_WORKLOAD || sim->result->broken ||
         !core_object(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key, &object))

@@ -36,7 +36,7 @@ static bool count_pod(void *context, const struct wire_assignment *assignment)
 static struct pod_count count_pods_of(const struct sim_node *node, const char *key)
 {
     struct pod_count pod_count = {.count = 0};
-    struct core_object object;
+    struct store_object object;
     if (node->core != NULL && core_object(node->core, key, &object))
         core_each_assignment_of(node->core, object.uid, count_pod, &pod_count);
     return pod_count;

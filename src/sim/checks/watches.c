@@ -84,7 +84,7 @@ static const struct history *update_history(struct sim *sim, const struct sim_no
                                             unsigned number)
 {
     struct history *history = &sim->watches->histories[node->index][number];
-    struct core_object object;
+    struct store_object object;
     char key[64];
     (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
     bool exists = core_object(node->core, key, &object);

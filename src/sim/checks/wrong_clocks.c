@@ -55,9 +55,9 @@ static void pass(struct sim *sim, uint64_t duration_ms)
 }
 
 /* Checks that every node has the object with this body. Returns the last node's copy. */
-static struct core_object expect_everywhere(struct sim *sim, const char *name, const char *body)
+static struct store_object expect_everywhere(struct sim *sim, const char *name, const char *body)
 {
-    struct core_object object = {.key = NULL};
+    struct store_object object = {.key = NULL};
     char key[64];
     for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++)
         if (!core_object(sim->nodes[i].core, key_of(name, key), &object) ||
@@ -100,7 +100,7 @@ static void one_is_wrong(struct sim *sim, struct sim_node *node, struct prng *pr
     }
     put(sim, node, "during", "{}");
     pass(sim, WRONG_MS);
-    struct core_object object = expect_everywhere(sim, "during", "{}");
+    struct store_object object = expect_everywhere(sim, "during", "{}");
     if (!sim->result->broken && is_now(sim, before_hlc >> 16) &&
         !is_now(sim, object.version.hlc >> 16))
         sim_break(sim, "invariant 36: m%u stamped a version from its wrong clock", node->index);
@@ -194,7 +194,7 @@ void check_clocks(struct sim *sim)
     write_concurrently(sim, node, &sim->nodes[(index + 1) % nodes]);
     if (!sim_await_quiet(sim, "after clocks were wrong"))
         return;
-    struct core_object object = expect_everywhere(sim, "after", "{\"a\":4}");
+    struct store_object object = expect_everywhere(sim, "after", "{\"a\":4}");
     if (!sim->result->broken && !is_now(sim, object.created_wall_ms))
         sim_break(sim, "invariant 36: a new object has the creation time of a wrong clock");
 }

@@ -29,7 +29,7 @@ bool replica_disks_binding(const struct sim_node *node, size_t volume,
                            struct model_binding *ret_binding)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     return node->core != NULL && core_object(node->core, replicas_claim_keys[volume], &object) &&
            model_binding_key(object.key, object.uid, key) &&
            core_object(node->core, key, &object) && model_binding_read(object.body, ret_binding);
@@ -39,7 +39,7 @@ wall_ms_t replica_disks_shown(struct sim *sim, const struct sim_node *observer,
                               const struct sim_node *holder, size_t volume)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     struct model_replica replica;
     bool is_shown = observer->core != NULL &&
                     model_replica_key(replicas_claim_keys[volume], sim->replicas->uids[volume],

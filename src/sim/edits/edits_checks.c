@@ -147,7 +147,7 @@ static bool is_within_surge(const struct pod_census *census)
 
 bool edits_hold(struct sim *sim, const struct edited *workload, char *reason)
 {
-    struct core_object object;
+    struct store_object object;
     if (!core_object(sim->nodes[0].core, workload->key, &object))
         return true;
     EDITED_PODS_FOREACH (sim, workload, node, pod) {

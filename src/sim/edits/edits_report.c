@@ -44,7 +44,7 @@ static void report_slot(struct sim *sim, struct core *core, const struct edited 
 
 static void report_workload(struct sim *sim, struct core *core, const struct edited *workload)
 {
-    struct core_object stored;
+    struct store_object stored;
     if (core == NULL || !core_object(core, workload->key, &stored))
         return;
     json_auto_t *object = model_body_parse(stored.body);

@@ -18,7 +18,7 @@
 /* Returns true if the user's template is stored, and notes the workload's UID. */
 static bool is_applied(const struct sim *sim, struct edited *workload)
 {
-    struct core_object stored;
+    struct store_object stored;
     if (!core_object(sim->nodes[0].core, workload->key, &stored))
         return false;
     json_auto_t *object = model_body_parse(stored.body);

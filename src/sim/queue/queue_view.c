@@ -24,7 +24,7 @@ struct queued *queued_find(struct sim_queue *queue, const uint8_t uid[static 16]
 
 static int64_t read_priority(const struct core *core, const char *class_name)
 {
-    struct core_object stored;
+    struct store_object stored;
     char key[96];
     (void)snprintf(key, sizeof(key), "priorityclasses.scheduling.k8s.io//%s", class_name);
     json_auto_t *object = core_object(core, key, &stored) ? model_body_parse(stored.body) : NULL;
@@ -34,7 +34,7 @@ static int64_t read_priority(const struct core *core, const char *class_name)
 /* Returns false if the node does not have the object. */
 static bool read_object(const struct sim *sim, const struct core *core, struct queued *workload)
 {
-    struct core_object stored;
+    struct store_object stored;
     if (!core_object(core, workload->key, &stored))
         return false;
     if (workload->units != 0)

@@ -50,7 +50,7 @@ static struct sim_node *draw_present(struct sim *sim, uint32_t but)
 
 static bool shows(const struct sim_node *node, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(node->core, key, &object);
 }
 
@@ -104,7 +104,7 @@ static void write_object(struct sim *sim, struct sim_node *node, const char *key
 static size_t create(struct sim *sim, struct sim_node *node, bool is_workload)
 {
     struct sim_absences *absences = sim->absences;
-    struct core_object object;
+    struct store_object object;
     char body[512];
     size_t number = absences->count;
     MEM_GROW(absences->objects, absences->count, absences->capacity);

@@ -147,7 +147,7 @@ static bool has_announced_leave(struct sim *sim)
 static bool is_back(struct sim *sim)
 {
     char key[CORE_REMOVAL_KEY_BYTES];
-    struct core_object removal;
+    struct store_object removal;
     const uint64_t node = sim->turnover->subject->node_id;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (sim->nodes[i].core != NULL &&

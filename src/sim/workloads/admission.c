@@ -51,7 +51,7 @@ static void configure(struct sim *sim, struct sim_node *node)
 
 static bool knows_webhook(const struct sim_node *node)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(node->core, CONFIGURATION, &object);
 }
 
@@ -214,7 +214,7 @@ static void apply(struct sim *sim, int replicas, int version)
 /* Checks which slots have a Ready pod on one side, and returns a node that has one. */
 static struct sim_node *expect_slots(struct sim *sim, uint32_t side, int count, const char *when)
 {
-    struct core_object object;
+    struct store_object object;
     struct sim_node *holder = NULL;
     unsigned slots = 0;
     if (sim->result->broken || !core_object(sim_any_core(sim, UINT32_MAX), KEY, &object))
@@ -255,7 +255,7 @@ static void check_failover(struct sim *sim, struct sim_node *victim)
     fault_heal(sim);
 }
 
-static bool count_record(void *context, const struct core_object *object)
+static bool count_record(void *context, const struct store_object *object)
 {
     *(int *)context +=
         memmem(object->body.data, object->body.size_bytes, "/injected\"", 10) != NULL;
@@ -271,7 +271,7 @@ static bool count_stale(void *context, const struct wire_assignment *assignment)
 static void check_records(struct sim *sim)
 {
     struct core *core = sim_any_core(sim, UINT32_MAX);
-    struct core_object object;
+    struct store_object object;
     int count = 0;
     core_each_object(core, RECORDS, count_record, &count);
     if (core_object(core, KEY, &object))

@@ -82,7 +82,7 @@ void affinity_write(struct sim *sim, struct sim_node *node)
 {
     enum ruled ruled = (enum ruled)prng_below(&sim->affinity_prng, RULED_COUNT);
     uint64_t choice = prng_below(&sim->affinity_prng, 12);
-    struct core_object object;
+    struct store_object object;
     char key[64];
     key_of(ruled, key);
     uint32_t replicas_max = table[ruled].replicas_max;

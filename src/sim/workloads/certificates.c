@@ -157,7 +157,7 @@ static wall_ms_t check_secret(struct sim *sim, const struct sim_node *node)
     struct error error = ERROR_INIT;
     struct buf chain = BUF_INIT, key = BUF_INIT;
     wall_ms_t begin_wall_ms = 0, end_wall_ms = 0;
-    struct core_object object;
+    struct store_object object;
     json_t *secret =
         core_object(node->core, SECRET_KEY, &object) ? model_body_parse(object.body) : NULL;
     const json_t *data = json_object_get(secret, "data");

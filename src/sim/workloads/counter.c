@@ -48,7 +48,7 @@ struct sim_counter {
     bool accepted[VALUES_MAX];
 };
 
-static bool read_counter(const struct sim_node *node, struct core_object *ret_object,
+static bool read_counter(const struct sim_node *node, struct store_object *ret_object,
                          uint64_t *ret_value)
 {
     char text[64];
@@ -64,7 +64,7 @@ static bool read_counter(const struct sim_node *node, struct core_object *ret_ob
 static void increment(struct sim *sim, struct client *client)
 {
     char body[64];
-    struct core_object object;
+    struct store_object object;
     uint64_t value = 0;
     bool exists = read_counter(client->node, &object, &value);
     if (value + 1 >= VALUES_MAX)
@@ -201,7 +201,7 @@ static void run_fault(struct sim *sim, enum fault fault)
 static void check_result(struct sim *sim)
 {
     const struct sim_counter *counter = sim->counter;
-    struct core_object object;
+    struct store_object object;
     uint64_t value = 0;
     (void)read_counter(&sim->nodes[0], &object, &value);
     sim_trace(sim,

@@ -159,7 +159,7 @@ static bool all_pods_run(struct csi *csi)
 static bool is_pinned(struct csi *csi, const struct csi_volume *volume)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
-    struct core_object pv;
+    struct store_object pv;
     (void)snprintf(key, sizeof(key), "persistentvolumes//%s", volume->name);
     return core_object(sim_any_core(csi->sim, UINT32_MAX), key, &pv) &&
            model_volume_pinned_node(pv.body, name) != 0;
@@ -199,7 +199,7 @@ static bool is_cleaned_up(struct csi *csi)
     csi->are_claims_deleted = true;
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
         char key[MODEL_KEY_TEXT_BYTES_MAX];
-        struct core_object object;
+        struct store_object object;
         struct sim_node *node = &csi->sim->nodes[0];
         (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s",
                        csi->volumes[i].claim);

@@ -160,11 +160,11 @@ struct hiding {
     uint32_t node;
 };
 
-static bool hide_new_attachment(void *context, const struct core_object *object)
+static bool hide_new_attachment(void *context, const struct store_object *object)
 {
     const struct hiding *hiding = context;
     struct sim *sim = hiding->csi->sim;
-    struct core_object known;
+    struct store_object known;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (i != hiding->node && core_object(sim->nodes[i].core, object->key, &known))
             return true;

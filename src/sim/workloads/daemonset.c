@@ -38,7 +38,7 @@ static void apply(struct sim *sim, struct sim_node *node, bool fast)
 void daemons_write(struct sim *sim, struct sim_node *node)
 {
     uint64_t choice = prng_below(&sim->daemon_prng, 12);
-    struct core_object object;
+    struct store_object object;
     if (choice == 0 && core_object(node->core, KEY, &object)) {
         sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
         request_to_api(sim, node,
@@ -52,7 +52,7 @@ void daemons_write(struct sim *sim, struct sim_node *node)
 
 struct daemons {
     struct sim *sim;
-    const struct core_object *object; /* The DaemonSet, or NULL. */
+    const struct store_object *object; /* The DaemonSet, or NULL. */
     struct model_workload spec;
     uint32_t counts[SIM_NODES_MAX];
     bool stale; /* A pod is not Ready, or has another UID or template. */
@@ -76,7 +76,7 @@ static bool is_settled(struct sim *sim, uint32_t observer, const bool *wanted, c
 {
     struct daemons daemons = {.sim = sim};
     struct error error = ERROR_INIT;
-    struct core_object object;
+    struct store_object object;
     struct core *core = sim->nodes[observer].core;
     if (core_object(core, KEY, &object)) {
         ASSERT(model_workload_decode(object.body, &daemons.spec, &error) == 0);
@@ -99,7 +99,7 @@ static bool is_settled(struct sim *sim, uint32_t observer, const bool *wanted, c
 
 bool daemons_settled(struct sim *sim, char *reason)
 {
-    struct core_object object;
+    struct store_object object;
     bool wanted[SIM_NODES_MAX] = {false};
     json_auto_t *template = core_object(sim_any_core(sim, UINT32_MAX), KEY, &object)
                                 ? sim_template_parse(object.body)

@@ -169,7 +169,7 @@ void users_update(struct sim *sim, size_t size_bytes)
 void users_submitting(struct sim *sim, struct sim_node *node, const struct core_request *request)
 {
     const uint32_t number = workload_of(sim, request);
-    struct core_object object;
+    struct store_object object;
     if (number == SIM_NO_WORKLOAD)
         return;
     MEM_GROW(sim->pending, sim->pending_count, sim->pending_capacity);

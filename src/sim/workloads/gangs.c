@@ -126,7 +126,7 @@ static struct sim_pod *pick_rank(struct sim *sim, const struct sim_gang *gang,
 /* Returns the Job's status as a new reference, or NULL if the node does not have the Job. */
 static json_t *status_at(const struct sim_node *node, const struct sim_gang *gang)
 {
-    struct core_object object;
+    struct store_object object;
     if (node->core == NULL || !core_object(node->core, gang->key, &object))
         return NULL;
     return core_workload_status(node->core, object.uid);

@@ -169,7 +169,7 @@ struct newest_job {
     uint64_t minute, minute_max;
 };
 
-static bool note_minute(void *context, const struct core_object *object)
+static bool note_minute(void *context, const struct store_object *object)
 {
     struct newest_job *newest = context;
     uint64_t minute = strtoull(object->key + strlen(CRONJOB_PREFIX), NULL, 10);
@@ -192,7 +192,7 @@ static bool cronjob_settled(struct sim *sim, char *reason)
         const struct core *core = sim->nodes[i].core;
         uint64_t minute = (wall_ms - LATE_MS) / MINUTE_MS;
         struct newest_job newest = {.minute_max = minute + 60};
-        struct core_object object;
+        struct store_object object;
         if (core == NULL || !core_object(core, CRONJOB_KEY, &object) ||
             object.created_wall_ms / MINUTE_MS >= minute)
             continue;
@@ -211,7 +211,7 @@ bool jobs_settled(struct sim *sim, char *reason)
     for (uint32_t i = 0; i < sim->jobs_count; i++)
         for (uint32_t k = 0; k < sim->options.nodes; k++) {
             struct core *core = sim->nodes[k].core;
-            struct core_object object;
+            struct store_object object;
             char key[64];
             if (!runs_settled(&sim->nodes[k], i, reason))
                 return false;

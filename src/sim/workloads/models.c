@@ -165,7 +165,7 @@ static void report_route(struct sim *sim, struct sim_node *node, int model, bool
                                      .rejected_milli = 9000,
                                      .concurrent_milli = is_active,
                                      .is_early = is_early};
-    struct core_object service;
+    struct store_object service;
     char key[32];
     (void)snprintf(key, sizeof(key), "services/default/w%d", model);
     if (node->core == NULL || !core_object(node->core, key, &service))

@@ -59,7 +59,7 @@ static void report(struct sim *sim, struct sim_node *node, bool is_active, bool 
     struct wire_request_rate rate = {.concurrent_milli = is_active ? 1000 : 0,
                                      .is_early = is_early};
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
-    struct core_object service;
+    struct store_object service;
     if (!core_object(node->core, SERVICE_KEY, &service))
         return;
     memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));

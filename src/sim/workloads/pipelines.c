@@ -30,7 +30,7 @@ void runs_write(struct sim *sim, struct sim_node *node, uint32_t number)
 bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)
 {
     struct model_key key;
-    struct core_object object;
+    struct store_object object;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text), KEY_PREFIX "%u", number);
     if (node->core == NULL || !core_object(node->core, text, &object) ||

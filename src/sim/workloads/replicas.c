@@ -79,7 +79,7 @@ void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume,
 
 static void create_all(struct sim *sim, struct sim_node *node)
 {
-    struct core_object claim;
+    struct store_object claim;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
         replicas_apply_claim(sim, node, volume, 1, true);
         if (requests_await(sim) && core_object(node->core, replicas_claim_keys[volume], &claim))

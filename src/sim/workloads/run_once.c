@@ -107,7 +107,7 @@ static bool name_running_pod(void *context, const struct wire_assignment *assign
     return assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING;
 }
 
-static bool find_job(const struct sim_node *node, uint32_t number, struct core_object *ret_object)
+static bool find_job(const struct sim_node *node, uint32_t number, struct store_object *ret_object)
 {
     char key[64];
     (void)snprintf(key, sizeof(key), JOB_PREFIX "%u", number);
@@ -117,7 +117,7 @@ static bool find_job(const struct sim_node *node, uint32_t number, struct core_o
 /* Deletes a running pod of the newest Job, if it has one. */
 static void delete_job_pod(struct sim *sim, struct sim_node *node)
 {
-    struct core_object job;
+    struct store_object job;
     struct buf key = BUF_INIT;
     if (sim->once->jobs_count > 0 && find_job(node, sim->once->jobs_count - 1, &job))
         core_each_assignment_of(node->core, job.uid, name_running_pod, &key);
@@ -126,7 +126,7 @@ static void delete_job_pod(struct sim *sim, struct sim_node *node)
     buf_fini(&key);
 }
 
-static bool find_pod(const struct sim_node *node, uint32_t number, struct core_object *ret_object)
+static bool find_pod(const struct sim_node *node, uint32_t number, struct store_object *ret_object)
 {
     char key[64];
     (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
@@ -137,7 +137,7 @@ void once_write(struct sim *sim)
 {
     struct sim_once *once = once_of(sim);
     struct sim_node *node = users_pick(sim);
-    struct core_object object;
+    struct store_object object;
     if (node == NULL || sim->writes_left == 0)
         return;
     sim->writes_left--;
@@ -223,7 +223,7 @@ uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod,
 
 bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase)
 {
-    struct core_object object;
+    struct store_object object;
     if (!find_pod(node, number, &object))
         return phase == NULL; /* The Pod was lost before it reached a disk. */
     json_t *status = core_workload_status(node->core, object.uid);
@@ -236,7 +236,7 @@ bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase)
 
 static bool job_has_ended(struct sim_node *node, uint32_t number)
 {
-    struct core_object object;
+    struct store_object object;
     if (!find_job(node, number, &object))
         return true; /* The Job was lost before it reached a disk. */
     json_t *status = core_workload_status(node->core, object.uid);
@@ -247,7 +247,7 @@ static bool job_has_ended(struct sim_node *node, uint32_t number)
 
 static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
 {
-    struct core_object object;
+    struct store_object object;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (uint32_t number = 0; number < sim->once->pods_count; number++)
             if (sim->nodes[i].core == NULL || !once_has_ended(&sim->nodes[i], number, NULL)) {

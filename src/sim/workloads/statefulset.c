@@ -75,7 +75,7 @@ void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
 }
 
 struct members {
-    const struct core_object *object; /* The StatefulSet, or NULL. */
+    const struct store_object *object; /* The StatefulSet, or NULL. */
     struct model_workload spec;
     uint32_t counts[MEMBERS_MAX];
     /* Describes a pod that is outdated, not Ready or unwanted; "" if there is none. */
@@ -109,7 +109,7 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
 {
     struct members members = {.object = NULL};
     struct error error = ERROR_INIT;
-    struct core_object object;
+    struct store_object object;
     struct core *core = sim->nodes[observer].core;
     if (core_object(core, KEY, &object)) {
         ASSERT(model_workload_decode(object.body, &members.spec, &error) == 0);

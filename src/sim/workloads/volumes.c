@@ -141,7 +141,7 @@ void volumes_delete_all(struct sim *sim, struct sim_node *node)
 void volumes_pod_started(struct sim *sim, const struct sim_node *node,
                          const struct wire_assignment *assignment)
 {
-    struct core_object object;
+    struct store_object object;
     char key[64];
     if (!core_object(node->core, pvc_key(assignment, key), &object)) {
         sim_break(sim, "invariant 23: m%u starts a pod whose PVC it does not know", node->index);
@@ -203,7 +203,7 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
                        bool replaced, char *reason)
 {
     struct core *core = sim->nodes[observer].core;
-    struct core_object assignment, object;
+    struct store_object assignment, object;
     struct model_binding binding = {.node = 0};
     struct tally tally = {.sim = sim, .pvc_key = key};
     char binding_key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -240,13 +240,13 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
 
 static bool is_being_deleted(const struct core *core, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(core, key, &object) && model_deletion_of(object.body).marked;
 }
 
 static bool set_is_settled(struct sim *sim, uint32_t observer, char *reason)
 {
-    struct core_object set;
+    struct store_object set;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     char key[64];
@@ -271,7 +271,7 @@ bool volumes_settled(struct sim *sim, char *reason)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct core *core = sim->nodes[i].core;
-        struct core_object object;
+        struct store_object object;
         if (core == NULL)
             continue;
         /* Skip the check if the PVC was deleted, because it then gets no new pods. */

@@ -92,7 +92,7 @@ static void adopt_one(struct agent *agent, const struct wire_assignment *of_all,
 /* Returns false if the Deployment has not arrived yet. */
 static bool adopt_all_of(struct agent *agent, unsigned number)
 {
-    struct core_object object;
+    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     char key[64];

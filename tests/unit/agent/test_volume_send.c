@@ -28,10 +28,10 @@ __typeof__(runtime_uses_path) __wrap_runtime_uses_path;
 __typeof__(volume_find) __wrap_volume_find;
 
 /* Stands for both the PVC, whose body is not read, and its VolumeBinding. */
-bool __wrap_core_object(const struct core *core, const char *key, struct core_object *ret_object)
+bool __wrap_core_object(const struct core *core, const char *key, struct store_object *ret_object)
 {
     (void)core;
-    *ret_object = (struct core_object){
+    *ret_object = (struct store_object){
         .key = key, .body = {(const uint8_t *)binding_text, strlen(binding_text)}};
     return true;
 }

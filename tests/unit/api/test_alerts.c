@@ -103,7 +103,7 @@ END_TEST
 
 START_TEST(the_url_is_stored_sealed)
 {
-    struct core_object object;
+    struct store_object object;
     again("PUT", ALERTS "/Not.A.Label", GENERIC, 422);
     again("PUT", HOOK, GENERIC, 200);
     EXPECT_HAS(response.text, "\"origin\":\"https://chat.example\"");

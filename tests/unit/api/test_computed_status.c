@@ -208,7 +208,7 @@ END_TEST
 
 static int64_t stored_replicas(void)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(rig.core, "deployments.apps/default/a", &object));
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     const int64_t replicas = field_number(json, "spec.replicas", -1);

@@ -341,7 +341,7 @@ END_TEST
 
 START_TEST(nothing_is_kept_from_deletion_by_a_dead_webhook)
 {
-    struct core_object object;
+    struct store_object object;
     POST("/api/v1/namespaces", 201, "{metadata: {name: lab}}");
     POST("/apis/example.com/v1/namespaces/lab/widgets", 201, "{metadata: {name: a}}");
     POST(V1, 201, "{metadata: {name: a}}");

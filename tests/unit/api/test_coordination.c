@@ -588,7 +588,7 @@ END_TEST
 
 START_TEST(an_object_survives_if_its_node_missed_the_recreation_of_its_definition)
 {
-    struct core_object before, after;
+    struct store_object before, after;
     define_unseen();
     expect("GET", url, "", "", 200);
     run(500);

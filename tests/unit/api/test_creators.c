@@ -137,7 +137,7 @@ END_TEST
 static void copy_credential(const char *name, struct buf *body)
 {
     char key[100];
-    struct core_object object;
+    struct store_object object;
     (void)snprintf(key, sizeof(key), "accesses.shoal.dev//%s", name);
     ck_assert(core_object(rig.core, key, &object));
     buf_append(body, object.body.data, object.body.size_bytes);

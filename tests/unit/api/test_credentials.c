@@ -51,7 +51,7 @@ static void give(const char *name, const char *role, const char *namespace_name,
  */
 static void save_and_revoke(char token[65], struct buf *saved)
 {
-    struct core_object object;
+    struct store_object object;
     give("alice", "view", "", token);
     ck_assert(core_object(rig.core, "accesses.shoal.dev//alice", &object));
     buf_printf(saved, "{\"value\":%.*s", (int)object.body.size_bytes,
@@ -88,7 +88,7 @@ END_TEST
 
 #define RECORD_PREFIX "backups.shoal.dev//restored."
 
-static bool note_record(void *context, const struct core_object *record)
+static bool note_record(void *context, const struct store_object *record)
 {
     buf_printf(context, "/shoal/v1/backups/records/%s/restore",
                record->key + strlen(RECORD_PREFIX));
@@ -144,7 +144,7 @@ START_TEST(a_restored_credential_is_never_stored_without_its_record)
     rig_turn(&rig, 10);
     core_each_object(rig.core, RECORD_PREFIX, note_record, &url);
     ck_assert_uint_gt(url.size_bytes, 0);
-    ck_assert(!core_object(rig.core, "accesses.shoal.dev//alice", &(struct core_object){0}));
+    ck_assert(!core_object(rig.core, "accesses.shoal.dev//alice", &(struct store_object){0}));
     rig.disk_is_slow = false;
     rig_hang_up(&connection);
     rig_turn(&rig, 10);

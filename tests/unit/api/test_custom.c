@@ -92,7 +92,7 @@ static void settle(void)
 
 static bool is_stored(const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(rig.core, key, &object);
 }
 

@@ -25,7 +25,7 @@ static void request(const char *method, const char *url, const char *body, int s
 
 static void record_version(struct buf *out)
 {
-    struct core_object stored;
+    struct store_object stored;
     struct wire_object object;
     rig_turn(&rig, 100);
     ck_assert(core_object(rig.core, KEY, &stored));
@@ -273,7 +273,7 @@ START_TEST(the_lost_pod_of_a_statefulset_terminates_for_longer)
 {
     static const char key[] = "statefulsets.apps/default/s";
     struct core_member peer = {.evictable = false};
-    struct core_object set;
+    struct store_object set;
     struct wire_assignment pod;
     buf_auto_t record = BUF_INIT;
     rig_store(&rig, key,

@@ -203,7 +203,7 @@ START_TEST(a_secret_keeps_the_version_of_its_last_change)
 {
     static const char key[] = "secrets/default/s", url[] = "/api/v1/namespaces/default/secrets/s";
     static const char body[] = "{\"metadata\":{\"name\":\"s\"},\"data\":{\"k\":\"AAAA\"}}";
-    struct core_object stored;
+    struct store_object stored;
     struct model_reseal change;
     again("POST", "/api/v1/namespaces/default/secrets", body, 201);
     ck_assert(core_object(rig.core, key, &stored));

@@ -384,7 +384,7 @@ START_TEST(diagnostics_report_a_lost_conflict)
 {
     static const char key[] = "namespaces//n1", body[] = "{\"metadata\":{\"name\":\"n1\"}}";
     struct rig_connection reader;
-    struct core_object object;
+    struct store_object object;
     struct wire_object lost;
     struct buf payload = BUF_INIT;
     make_namespace(1, "first");

@@ -711,7 +711,7 @@ START_TEST(a_client_cannot_mark_a_workload_as_mutated)
 {
     POST(DEPLOYMENTS, WORKLOAD(SELECTOR, ""));
     call("PATCH", DEPLOYMENTS "/w?fieldValidation=Ignore", 200, "{'shoal':{'template':'2a'}}");
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(rig.core, "deployments.apps/default/w", &object));
     ck_assert_ptr_null(memmem(object.body.data, object.body.size_bytes, "\"2a\"", 4));
 }

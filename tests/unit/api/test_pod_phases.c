@@ -279,7 +279,7 @@ START_TEST(a_finalizer_keeps_the_final_status)
 }
 END_TEST
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;
@@ -501,7 +501,7 @@ END_TEST
 START_TEST(an_intent_does_not_hide_the_end_of_a_run_once_pod)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object pod;
+    struct store_object pod;
     given_running(DEPLOYED);
     again("POST", PODS,
           "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"restartPolicy\":\"Never\",\"nodeSelector\":"
@@ -581,7 +581,7 @@ START_TEST(the_deletion_of_a_hidden_mirror_is_no_event)
                                                 .verb = CORE_DELETE,
                                                 .key = "pods/default/" PEER_POD}});
     rig_turn(&rig, 1);
-    ck_assert(!core_object(rig.core, "pods/default/" PEER_POD, &(struct core_object){.key = NULL}));
+    ck_assert(!core_object(rig.core, "pods/default/" PEER_POD, &(struct store_object){.key = NULL}));
     ck_assert_uint_eq(events_count(PEER_POD), 0);
 }
 END_TEST

@@ -64,7 +64,7 @@ static const char *quarantine_version(const char *key, struct wire_version versi
 
 static const char *quarantine(const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(rig.core, key, &object));
     return quarantine_version(key, object.version);
 }

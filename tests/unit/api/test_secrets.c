@@ -49,7 +49,7 @@ static const char *applied(void)
 
 static void expect_sealed(void)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(rig.core, "secrets/default/db", &object));
     ck_assert_ptr_null(memmem(object.body.data, object.body.size_bytes, VALUE, strlen(VALUE)));
     ck_assert_ptr_nonnull(memmem(object.body.data, object.body.size_bytes, "password", 8));

@@ -185,7 +185,7 @@ START_TEST(a_session_ends_with_its_authority_key)
 }
 END_TEST
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;

@@ -67,7 +67,7 @@ static uint64_t revision(void)
     return strtoull(at(&response, "metadata.resourceVersion"), NULL, 10);
 }
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;

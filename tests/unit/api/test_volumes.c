@@ -112,7 +112,7 @@ static void pass(int seconds)
 
 static const struct model_binding *look(void)
 {
-    struct core_object claim;
+    struct store_object claim;
     ck_assert(core_object(rig.core, CLAIM_KEY, &claim));
     ck_assert(binding_find(rig.api, &claim, &known));
     return &known;
@@ -172,7 +172,7 @@ static void submit_register(enum core_register_verb verb, const char *value)
 static void store_known(void)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     ck_assert(model_binding_key(CLAIM_KEY, known.claim_uid, key));
     ck_assert(core_object(rig.core, key, &object));
     json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
@@ -281,7 +281,7 @@ START_TEST(a_removal_names_the_volumes_that_it_releases)
     buf_printf(&confirmed, "%s?keepVolumes=true", node);
     again("DELETE", buf_text(&confirmed), NULL, 200);
     ck_assert(core_object(rig.core, CORE_REMOVAL_PREFIX "0000000000000022",
-                          &(struct core_object){.key = NULL}));
+                          &(struct store_object){.key = NULL}));
 }
 END_TEST
 

@@ -472,7 +472,7 @@ END_TEST
 START_TEST(an_object_with_another_uid_is_deleted_and_added)
 {
     static const char key[] = "configmaps/lab/a";
-    struct core_object stored;
+    struct store_object stored;
     struct wire_object other;
     struct buf payload = BUF_INIT;
     receive_config("a", "x");

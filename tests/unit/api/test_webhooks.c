@@ -487,7 +487,7 @@ START_TEST(a_quarantined_configuration_blocks_all_but_administrators)
 {
     static const char key[] = "validatingwebhookconfigurations.admissionregistration.k8s.io//a";
     char record[CORE_QUARANTINE_KEY_BYTES], body[200], as_user[120];
-    struct core_object object;
+    struct store_object object;
     struct rig_connection connection;
     POST("/shoal/v1/access", "{\"name\":\"a\",\"role\":\"edit\"}", 200);
     (void)snprintf(as_user, sizeof(as_user), "Authorization: Bearer %s\r\n",

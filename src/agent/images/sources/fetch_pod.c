@@ -74,7 +74,7 @@ void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy)
     host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = key}, NULL, NULL);
 }
 
-static bool add_limit_range(void *items, const struct core_object *object)
+static bool add_limit_range(void *items, const struct store_object *object)
 {
     json_auto_t *range = model_body_parse(object->body);
     (void)json_array_extend(items, field_at(range, "spec.limits"));
@@ -97,7 +97,7 @@ static bool needs_user_namespace(const struct fetch_pod *pod)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object namespace;
+    struct store_object namespace;
     return model_key_set(&key, MODEL_KIND_NAMESPACE, "", pod->namespace_name) &&
            core_object(pod->agent->core, model_key_format(&key, text), &namespace) &&
            model_pod_security_of(namespace.body, "enforce").requires_user_namespace;

@@ -101,7 +101,7 @@ struct proof {
     size_t count; /* Number of bindings that name the volume. */
 };
 
-static bool find_binding(void *context, const struct core_object *object)
+static bool find_binding(void *context, const struct store_object *object)
 {
     struct proof *proof = context;
     struct model_binding binding;

@@ -15,7 +15,7 @@
 
 bool core_backup_plan(const struct core *core, struct model_backup_plan *ret_plan)
 {
-    struct core_object object;
+    struct store_object object;
     struct error ignored = ERROR_INIT;
     if (!core_object(core, MODEL_BACKUP_SETTINGS_KEY, &object))
         return false;
@@ -32,7 +32,7 @@ bool core_backup_plan(const struct core *core, struct model_backup_plan *ret_pla
 
 static void read_record(const struct core *core, struct core_backup *backup)
 {
-    struct core_object object;
+    struct store_object object;
     if (core_object(core, backup->key, &object))
         model_backup_record_decode(object.body, &backup->record);
 }
@@ -45,12 +45,12 @@ void core_backup_of_cluster(const struct core *core, struct core_backup *ret_bac
 }
 
 /* Includes the creation time, because the UID of a StatefulSet's PVC is derived from its name. */
-uint64_t core_backup_subject(const struct core_object *pvc)
+uint64_t core_backup_subject(const struct store_object *pvc)
 {
     return hash64(pvc->uid, sizeof(pvc->uid), pvc->created_wall_ms);
 }
 
-static uint64_t subject_of(const struct core_object *pvc, char key[static MODEL_KEY_TEXT_BYTES_MAX])
+static uint64_t subject_of(const struct store_object *pvc, char key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     uint64_t subject = core_backup_subject(pvc);
     (void)snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_VOLUME_PREFIX "%016" PRIx64,
@@ -58,11 +58,11 @@ static uint64_t subject_of(const struct core_object *pvc, char key[static MODEL_
     return subject;
 }
 
-bool core_backup_of_volume(const struct core *core, const struct core_object *pvc,
+bool core_backup_of_volume(const struct core *core, const struct store_object *pvc,
                            struct core_backup *ret_backup)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     struct model_binding binding;
     struct model_volume_policy policy;
     uint8_t uid[16];
@@ -81,11 +81,11 @@ bool core_backup_of_volume(const struct core *core, const struct core_object *pv
     return true;
 }
 
-bool core_backup_record_is_stale(const struct core *core, const struct core_object *record)
+bool core_backup_record_is_stale(const struct core *core, const struct store_object *record)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_backup_record decoded;
-    struct core_object pvc;
+    struct store_object pvc;
     if (!string_has_prefix(record->key, MODEL_BACKUP_VOLUME_PREFIX))
         return false;
     model_backup_record_decode(record->body, &decoded);

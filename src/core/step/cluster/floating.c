@@ -307,7 +307,7 @@ struct reallocation {
 
 static bool load_with_address(struct reallocation *reallocation, uint32_t ip)
 {
-    struct core_object stored;
+    struct store_object stored;
     if (!core_object(reallocation->core, reallocation->key, &stored))
         return false;
     json_auto_t *json = model_body_parse(stored.body);

@@ -15,7 +15,7 @@ struct source_copies {
     size_t count, capacity;
 };
 
-static void add_copy(struct source_copies *copies, const struct core_object *object)
+static void add_copy(struct source_copies *copies, const struct store_object *object)
 {
     MEM_GROW(copies->items, copies->count, copies->capacity);
     copies->count +=
@@ -36,7 +36,7 @@ void core_source_name(const struct core *core, const char *namespace_name, const
     control_source_name(core->store, namespace_name, description, ret_name);
 }
 
-static bool add_live_copy(void *context, const struct core_object *object)
+static bool add_live_copy(void *context, const struct store_object *object)
 {
     struct source_copies *copies = context;
     const enum core_member_status status = status_of_writer(copies->core, object->key);
@@ -77,7 +77,7 @@ struct copy_survey {
 
 /* A dead node keeps the record of a complete copy, which it serves again if it returns. To a node
  * that is cut off, all others seem dead, although their downloads continue. */
-static bool survey_copy(void *context, const struct core_object *object)
+static bool survey_copy(void *context, const struct store_object *object)
 {
     struct copy_survey *survey = context;
     const struct core *core = survey->own.core;
@@ -114,7 +114,7 @@ static bool has_source_driver(struct bytes body)
     return false;
 }
 
-static bool search_for_source(void *context, const struct core_object *object)
+static bool search_for_source(void *context, const struct store_object *object)
 {
     struct source_search *search = context;
     struct model_workload workload;

@@ -32,26 +32,26 @@ bool core_pvc_is_in_use(const struct core *core, const char *claim_key)
     return control_pvc_is_in_use(core->control, core->store, claim_key);
 }
 
-void core_volume_policy(const struct core *core, const struct core_object *claim,
+void core_volume_policy(const struct core *core, const struct store_object *claim,
                         struct model_volume_policy *ret_policy)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object class;
+    struct store_object class;
     bool has_class = model_claim_class_key(claim->body, key) && core_object(core, key, &class);
     model_volume_policy_decode(claim->body, has_class ? class.body : (struct bytes){.data = NULL},
                                ret_policy);
 }
 
-bool core_volume_replication(const struct core *core, const struct core_object *claim,
+bool core_volume_replication(const struct core *core, const struct store_object *claim,
                              struct model_replication *ret_replication)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     return model_replication_key(claim->key, claim->uid, key) && core_object(core, key, &object) &&
            model_replication_read(object.body, ret_replication);
 }
 
-bool core_volume_has_newer_orphan(struct core *core, const struct core_object *claim,
+bool core_volume_has_newer_orphan(struct core *core, const struct store_object *claim,
                                   struct buf *advice)
 {
     const struct control_view view = control_view_of(core);

@@ -151,7 +151,7 @@ boot_ms_t archive_deadline(const struct core *core)
 void core_each_set_aside(const struct core *core, core_object_visit visit, void *context)
 {
     for (size_t i = 0; i < store_set_aside_count(core->store); i++) {
-        struct core_object view;
+        struct store_object view;
         memcpy(&view, store_set_aside_at(core->store, i), sizeof(view));
         if (!visit(context, &view))
             return;

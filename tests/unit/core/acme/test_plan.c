@@ -113,14 +113,14 @@ static void put_secret(const char *host, uint64_t lifetime_ms, bool forges)
 
 static json_t *read_secret(void)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[0].core, SECRET, &object));
     return model_body_parse(object.body);
 }
 
 static uint64_t secret_version(void)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(c.peers[0].core, SECRET, &object) ? object.version.hlc : 0;
 }
 

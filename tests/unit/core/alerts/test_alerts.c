@@ -320,7 +320,7 @@ START_TEST(alertmanager_is_reminded_until_the_end)
 }
 END_TEST
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;

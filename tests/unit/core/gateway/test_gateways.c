@@ -158,7 +158,7 @@ static void describe_route(const struct model_ingress_route *route)
 static const char *routes(const char *name)
 {
     struct core *core = c.peers[via].core;
-    struct core_object object;
+    struct store_object object;
     struct model_ingress ingress = {.routes_count = 0};
     struct arena arena;
     arena_init(&arena, 0);
@@ -180,15 +180,15 @@ static const char *routes(const char *name)
 static const char *status_key_of(const char *name)
 {
     static char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[via].core, key_of(name), &object));
     ck_assert(model_status_key_of(object.key, object.uid, key));
     return key;
 }
 
-static struct core_object stored_status(const char *name)
+static struct store_object stored_status(const char *name)
 {
-    struct core_object status = {.key = NULL};
+    struct store_object status = {.key = NULL};
     cluster_run(&c, 1500);
     (void)core_object(c.peers[via].core, status_key_of(name), &status);
     return status;
@@ -1040,7 +1040,7 @@ static int64_t observed_generation(const char *name)
 START_TEST(one_node_writes_and_another_takes_over)
 {
     start(3);
-    const struct core_object first = stored_status("Gateway infra/g");
+    const struct store_object first = stored_status("Gateway infra/g");
     ck_assert_int_eq(observed_generation("Gateway infra/g"), 1);
     cluster_run(&c, 30000);
     ck_assert_uint_eq(stored_status("Gateway infra/g").version.hlc, first.version.hlc);

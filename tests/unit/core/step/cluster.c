@@ -357,6 +357,6 @@ const struct response *cluster_response(const struct cluster *cluster, uint64_t 
 
 bool cluster_has(const struct cluster *cluster, size_t peer, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(cluster->peers[peer].core, key, &object);
 }

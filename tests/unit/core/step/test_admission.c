@@ -88,7 +88,7 @@ static void run_webhook(uint64_t duration_ms, bool is_down)
     }
 }
 
-static bool copy_key(void *context, const struct core_object *object)
+static bool copy_key(void *context, const struct store_object *object)
 {
     (void)snprintf(context, 256, "%s", object->key);
     return true;
@@ -166,7 +166,7 @@ END_TEST
 /* The replicas that are added during a pause get the old template, even after a long wait. */
 START_TEST(added_replicas_keep_their_base)
 {
-    struct core_object object;
+    struct store_object object;
     apply_deployment(2, "i", false);
     cluster_run(&c, 5000);
     c.pods_stay_unready = true;

@@ -87,14 +87,14 @@ static void delete_as(const char *key, bool orphans)
     ck_assert(!cluster_has(&c, 0, key));
 }
 
-static struct core_object get(const char *key)
+static struct store_object get(const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert_msg(core_object(c.peers[0].core, key, &object), "%s is missing", key);
     return object;
 }
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;
@@ -337,7 +337,7 @@ static void put_dense_replica_sets(size_t count)
     }
 }
 
-static bool count_adopted(void *context, const struct core_object *object)
+static bool count_adopted(void *context, const struct store_object *object)
 {
     struct model_owner owner;
     *(size_t *)context += model_controller_of(object->body, &owner);

@@ -117,7 +117,7 @@ static void meter(void)
             memcpy(gauges[pod].pod_uid, peer->pods[pod].uid, sizeof(gauges[pod].pod_uid));
         }
         struct wire_request_rate rate = {.requests_milli = requests_milli};
-        struct core_object ingress;
+        struct store_object ingress;
         bool counts = peer->core != NULL && core_object(peer->core, INGRESS, &ingress);
         if (counts)
             memcpy(rate.object_uid, ingress.uid, sizeof(rate.object_uid));
@@ -136,7 +136,7 @@ static void meter(void)
 static void poll_adapter(void)
 {
     for (size_t i = 0; i < 3 && queue_length != NULL; i++) {
-        struct core_object object;
+        struct store_object object;
         if (c.peers[i].core == NULL || !core_coordinates_autoscaler(c.peers[i].core, AUTOSCALER))
             continue;
         ck_assert(core_object(c.peers[i].core, AUTOSCALER, &object));

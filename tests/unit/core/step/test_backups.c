@@ -66,7 +66,7 @@ static void put_deployment(const char *name, const char *pod_spec)
 
 static bool find_volume(size_t peer, const char *key, struct core_backup *ret_backup)
 {
-    struct core_object pvc;
+    struct store_object pvc;
     return core_object(c.peers[peer].core, key, &pvc) &&
            core_backup_of_volume(c.peers[peer].core, &pvc, ret_backup);
 }
@@ -129,7 +129,7 @@ END_TEST
 START_TEST(a_new_pvc_does_not_inherit_a_record)
 {
     struct core_backup backup;
-    struct core_object record;
+    struct store_object record;
     put_claim("a", "\"x\":\"y\"");
     put_deployment("w", POD_SPEC("", MOUNT("a")));
     ck_assert(find_volume(0, PVC "a", &backup));

@@ -117,7 +117,7 @@ static const char web[] =
  * vacant. Fails without `synced` in swim_may_heal(). */
 START_TEST(nothing_is_rescheduled_during_a_sync)
 {
-    struct core_object object;
+    struct store_object object;
     struct buf bytes = BUF_INIT;
     cluster_init(&c, 3, 1000);
     cluster_start(&c, 0);

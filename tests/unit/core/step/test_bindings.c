@@ -59,7 +59,7 @@ static enum error_code ask(const char *key, const char *body, struct core_regist
 /* Writes the claim's UID to the register if its sequence matches. */
 static enum error_code bind(const char *name, const char *claim, uint64_t sequence)
 {
-    struct core_object object;
+    struct store_object object;
     char uid[MODEL_UID_TEXT_BYTES], body[128];
     ck_assert(core_object(cluster.peers[0].core, claim, &object));
     (void)snprintf(body, sizeof(body), "{\"claim\":\"%s\"}", model_uid_format(object.uid, uid));
@@ -100,7 +100,7 @@ START_TEST(a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_BINDING_REGISTER_BYTES];
     char body[200], uid[MODEL_UID_TEXT_BYTES];
-    struct core_object object;
+    struct store_object object;
     const struct core_register_request write = {.verb = CORE_REGISTER_WRITE};
     (void)snprintf(key, sizeof(key), "persistentvolumeclaims/n%062d/c%0215d", 0, 0);
     const char *const claims[] = {DATA, OTHER, key};

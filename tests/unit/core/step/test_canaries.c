@@ -47,7 +47,7 @@ static const char *report(uint64_t requests_count, uint64_t failed_count)
 {
     static char reason[256];
     const struct canary_errors errors = {INGRESS, requests_count, failed_count};
-    struct core_object object;
+    struct store_object object;
     cluster_step(&c, 1, &(struct event){.kind = EVENT_CANARY, .canary = &errors});
     cluster_run(&c, 1000);
     return core_object(c.peers[0].core, INGRESS, &object) &&

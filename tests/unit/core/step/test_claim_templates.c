@@ -66,7 +66,7 @@ static void put_set(size_t peer, unsigned replicas, const char *retention)
     put_named_set(peer, "default", "db", "data", replicas, retention);
 }
 
-static bool note(void *context, const struct core_object *object)
+static bool note(void *context, const struct store_object *object)
 {
     char *names = context;
     (void)strcat(names, strrchr(object->key, '/') + strlen("/data-"));
@@ -86,7 +86,7 @@ static void expect_claims(const char *expected)
 
 static void uid_of(const char *key, uint8_t ret_uid[static 16])
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[1].core, key, &object));
     memcpy(ret_uid, object.uid, 16);
 }
@@ -213,7 +213,7 @@ static void put_json(size_t peer, const char *key, json_t *document)
 
 static json_t *get_json(const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert_msg(core_object(c.peers[0].core, key, &object), "%s is missing", key);
     return model_body_parse(object.body);
 }
@@ -456,7 +456,7 @@ END_TEST
 START_TEST(a_claim_with_another_owner_is_kept)
 {
     const char *key = "configmaps/default/keep";
-    struct core_object owner;
+    struct store_object owner;
     struct model_key parsed;
     scale(0, 2, "Delete");
     put_json(0, key,
@@ -581,7 +581,7 @@ static void delete_set(size_t peer, bool foreground)
 
 static bool has_owner(size_t peer, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     struct model_owner owners[MODEL_OWNERS_MAX];
     ck_assert_msg(core_object(c.peers[peer].core, key, &object), "%s is missing", key);
     return model_owners_of(object.body, owners) > 0;

@@ -53,7 +53,7 @@ static uint64_t send_request(size_t peer, struct core_request request, const cha
 
 static uint64_t version_at(size_t peer)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(c.peers[peer].core, KEY, &object) ? object.version.hlc : 0;
 }
 
@@ -78,7 +78,7 @@ static enum error_code await(uint64_t request, uint64_t at_most_ms)
 
 static void expect_body(size_t peer, const char *body)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[peer].core, KEY, &object));
     ck_assert_uint_eq(object.body.size_bytes, strlen(body));
     ck_assert_mem_eq(object.body.data, body, strlen(body));
@@ -228,7 +228,7 @@ END_TEST
 
 static uint64_t version_of(size_t peer, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     return core_object(c.peers[peer].core, key, &object) ? object.version.hlc : 0;
 }
 
@@ -766,7 +766,7 @@ END_TEST
 START_TEST(safe_mode_deletes_without_a_majority)
 {
     const struct core_request deletion = {.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED};
-    struct core_object object;
+    struct store_object object;
     cluster_kill(&c, a);
     c.peers[a].safe_mode = true;
     cluster_start(&c, a);

@@ -126,7 +126,7 @@ static uint64_t pods_on(size_t peer)
 static const char *annotation_of(const char *key, const char *name)
 {
     static char text[256];
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[1].core, key, &object));
     json_auto_t *json = model_body_parse(object.body);
     (void)snprintf(text, sizeof(text), "%s",
@@ -467,7 +467,7 @@ END_TEST
 /* Replaces the finalizers of a VolumeAttachment. */
 static void set_finalizers(const char *key, json_t *finalizers)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[0].core, key, &object));
     json_auto_t *json = model_body_parse(object.body);
     (void)json_object_set_new(json_object_get(json, "metadata"), "finalizers", finalizers);
@@ -480,7 +480,7 @@ static void set_finalizers(const char *key, json_t *finalizers)
 static void report_attached(const char *key)
 {
     char status_key[MODEL_KEY_TEXT_BYTES_MAX], body[512];
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[0].core, key, &object) &&
               model_status_key_of(key, object.uid, status_key));
     (void)snprintf(body, sizeof(body), "{\"object\":\"%s\",\"status\":{\"attached\":true}}", key);
@@ -539,7 +539,7 @@ END_TEST
 START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     json_auto_t *volume = volume_with_handle("a");
     (void)model_attachment_key(volume, name_of(1), key);
     delete_object("csidrivers.storage.k8s.io//a.example");
@@ -682,7 +682,7 @@ START_TEST(the_claim_of_a_statefulset_has_a_uid_of_its_own)
 {
     uint8_t uids[2][16];
     for (size_t i = 0; i < 2; i++) {
-        struct core_object object;
+        struct store_object object;
         teardown();
         setup();
         if (i == 1)

@@ -71,7 +71,7 @@ static void isolate(size_t peer, bool cut)
 
 static struct model_binding binding_at(size_t peer)
 {
-    struct core_object claim, object;
+    struct store_object claim, object;
     struct model_binding binding;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     ck_assert(core_object(c.peers[peer].core, CLAIM, &claim) &&
@@ -81,7 +81,7 @@ static struct model_binding binding_at(size_t peer)
     return binding;
 }
 
-static bool count(void *context, const struct core_object *object)
+static bool count(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;
@@ -130,7 +130,7 @@ START_TEST(a_recreated_claim_gets_a_new_volume)
     expect_only(&first);
     put(1, WORKLOAD, "");
     put(1, CLAIM, "");
-    struct core_object claim;
+    struct store_object claim;
     for (int i = 0; i < 500 && core_object(c.peers[1].core, CLAIM, &claim); i++)
         cluster_run(&c, 10); /* The PVC stays until its pod has stopped. */
     apply(1);
@@ -153,7 +153,7 @@ START_TEST(a_claim_is_not_deleted_before_its_namespace_arrives)
 }
 END_TEST
 
-static bool note_volume(void *context, const struct core_object *object)
+static bool note_volume(void *context, const struct store_object *object)
 {
     (void)snprintf(context, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
     return false;

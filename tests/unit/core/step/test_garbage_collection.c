@@ -42,7 +42,7 @@ static void delete(size_t peer, const char *key)
     (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }
 
-static bool count(void *context, const struct core_object *object)
+static bool count(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;
@@ -142,7 +142,7 @@ static void put_child(const char *key, const char *uid)
 
 static void put_owner_and_child(void)
 {
-    struct core_object owner;
+    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES];
     put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}");
     ck_assert(core_object(c.peers[0].core, "configmaps/default/owner", &owner));
@@ -161,7 +161,7 @@ START_TEST(a_minority_collects_nothing_that_its_own_apply_condemns)
 {
     static const char key[] = "configmaps/default/child";
     char uid[MODEL_UID_TEXT_BYTES];
-    struct core_object owner;
+    struct store_object owner;
     teardown();
     cluster_init(&c, 3, 1000);
     for (size_t i = 0; i < 3; i++)
@@ -214,7 +214,7 @@ END_TEST
 
 START_TEST(orphans_stay_without_an_owner)
 {
-    struct core_object child;
+    struct store_object child;
     struct model_owner owners[MODEL_OWNERS_MAX];
     put_owner_and_child();
     cluster_step(&c, 0,
@@ -232,7 +232,7 @@ END_TEST
 /* Some peer receives the tombstone directly, and is the first to collect some of the dependents. */
 START_TEST(a_coordinated_deletion_orphans_its_dependents_through_any_peer)
 {
-    struct core_object owner;
+    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], key[64];
     const size_t children_count = _i < 3 ? 9 : MANY;
     size_t found = 0;
@@ -409,7 +409,7 @@ END_TEST
 /* In odd rounds, the tombstone is written by the update that removes a finalizer. */
 START_TEST(a_node_that_missed_the_orphaning_spares_the_dependents)
 {
-    struct core_object owner;
+    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], key[64];
     size_t found = 0;
     put(0, "configmaps/default/owner",
@@ -441,7 +441,7 @@ END_TEST
 START_TEST(a_deletion_that_took_days_reaches_every_peer_and_dependent)
 {
     static const char key[] = "configmaps/default/owner";
-    struct core_object owner;
+    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES];
     put(0, key, "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
     ck_assert(core_object(c.peers[0].core, key, &owner));
@@ -544,7 +544,7 @@ static void delete_in_foreground(size_t peer, const char *key)
 START_TEST(a_node_that_collects_late_spares_a_recreated_dependent)
 {
     static const char key[] = "configmaps/default/owner";
-    struct core_object owner;
+    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], children[MANY][64];
     put(0, key, RELEASED);
     ck_assert(core_object(c.peers[0].core, key, &owner));
@@ -634,7 +634,7 @@ END_TEST
 START_TEST(foreground_deletion_spares_a_dependent_with_an_unknown_owner)
 {
     static const char key[] = "configmaps/default/owner", other[] = "configmaps/default/other";
-    struct core_object owner;
+    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], other_uid[MODEL_UID_TEXT_BYTES], body[512];
     put(0, key, RELEASED);
     ck_assert(core_object(c.peers[0].core, key, &owner));
@@ -807,7 +807,7 @@ START_TEST(an_expired_job_is_not_replaced_by_its_duplicate)
 }
 END_TEST
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;
@@ -860,7 +860,7 @@ END_TEST
 START_TEST(a_discarded_duplicate_releases_no_volume)
 {
     static const char key[] = "persistentvolumeclaims/default/data";
-    struct core_object lost;
+    struct store_object lost;
     isolate(2, true);
     put(0, key, RELEASED);
     ck_assert(core_object(c.peers[0].core, key, &lost));
@@ -888,7 +888,7 @@ START_TEST(a_stale_statefulset_does_not_share_its_pvc_with_the_recreated_one)
         "}";
     struct model_objects set;
     struct model_issues issues;
-    struct core_object kept;
+    struct store_object kept;
     ck_assert_int_eq(model_load(body, strlen(body), NULL, NULL, &set, &issues), 0);
     put(0, NAMESPACE, NAMESPACE_BODY);
     isolate(2, true);
@@ -938,13 +938,13 @@ END_TEST
 
 static void put_subject(size_t peer, char ret_status_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct core_object subject;
+    struct store_object subject;
     put(peer, SUBJECT, "{\"data\":{\"a\":\"first\"}}");
     ck_assert(core_object(c.peers[peer].core, SUBJECT, &subject));
     ck_assert(model_status_key_of(SUBJECT, subject.uid, ret_status_key));
 }
 
-static bool count_version(void *context, const struct core_object *object, bool lost)
+static bool count_version(void *context, const struct store_object *object, bool lost)
 {
     (void)lost;
     return count(context, object);
@@ -953,7 +953,7 @@ static bool count_version(void *context, const struct core_object *object, bool 
 START_TEST(later_status_writes_do_not_undo_an_edit_and_leave_no_history)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object subject;
+    struct store_object subject;
     size_t versions_count = 0;
     put_subject(0, key);
     (void)cluster_agree(&c, 10000);
@@ -1018,7 +1018,7 @@ static void put_widget_of(size_t peer, const char *key, const char *definition_k
 static void put_widget(size_t peer, const char *key, const char *definition_key,
                        const char *metadata)
 {
-    struct core_object definition;
+    struct store_object definition;
     ck_assert(core_object(c.peers[peer].core, definition_key, &definition));
     put_widget_of(peer, key, definition_key, definition.uid, metadata);
 }

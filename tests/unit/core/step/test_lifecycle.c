@@ -604,7 +604,7 @@ START_TEST(an_unschedulable_slot_has_a_reason)
 {
     static char body[2048];
     const char *container = strstr(web, "\"name\":\"web\"}],");
-    struct core_object object;
+    struct store_object object;
     char text[512];
     ck_assert_ptr_nonnull(container);
     (void)snprintf(body, sizeof(body),

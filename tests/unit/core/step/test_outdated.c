@@ -272,7 +272,7 @@ START_TEST(a_setting_that_predates_its_feature_stays_writable)
 }
 END_TEST
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;

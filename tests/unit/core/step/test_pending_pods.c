@@ -128,16 +128,16 @@ static void put(const char *key, const char *manifest)
     write_body(key, body);
 }
 
-static bool take_object(void *context, const struct core_object *object)
+static bool take_object(void *context, const struct store_object *object)
 {
-    *(struct core_object *)context = *object;
+    *(struct store_object *)context = *object;
     return false;
 }
 
 /* Returns the workload's only stored pod, which is valid until the next step. */
-static struct core_object stored_pod(void)
+static struct store_object stored_pod(void)
 {
-    struct core_object object = {.key = NULL};
+    struct store_object object = {.key = NULL};
     core_each_object(c.peers[0].core, "pods/default/", take_object, &object);
     ck_assert_ptr_nonnull(object.key);
     return object;
@@ -192,7 +192,7 @@ START_TEST(a_pod_that_had_gates_does_not_run_again)
     struct model_mirror mirror;
     buf_auto_t body = BUF_INIT;
     put("replicasets.apps/default/w", REPLICASET("'schedulingGates':[{'name':'g'}],"));
-    const struct core_object pod = stored_pod();
+    const struct store_object pod = stored_pod();
     MEM_AUTO char *key = mem_strdup(pod.key);
     json_auto_t *json = model_stored_parse(pod.body.data, pod.body.size_bytes);
     ck_assert_int_eq(json_object_del(json_object_get(json, "spec"), "schedulingGates"), 0);

@@ -89,9 +89,9 @@ static void delete_as(const char *key, bool orphans, bool foreground)
                                              .foreground = foreground}});
 }
 
-static struct core_object get(const char *key)
+static struct store_object get(const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert_msg(core_object(c.peers[0].core, key, &object), "%s is missing", key);
     return object;
 }

@@ -84,14 +84,14 @@ static void blame_version(const char *key, struct wire_version version)
 
 static void blame(const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[0].core, key, &object));
     blame_version(key, object.version);
 }
 
 static void expect_quarantined(const char *key, bool quarantined)
 {
-    struct core_object object;
+    struct store_object object;
     for (size_t i = 0; i < NODES; i++) {
         ck_assert(core_is_quarantined(c.peers[i].core, key) == quarantined);
         ck_assert(core_object(c.peers[i].core, key, &object) == !quarantined);
@@ -132,7 +132,7 @@ static struct records records(void)
     return found;
 }
 
-static bool count_object(void *context, const struct core_object *object)
+static bool count_object(void *context, const struct store_object *object)
 {
     (void)object;
     ++*(size_t *)context;

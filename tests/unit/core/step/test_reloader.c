@@ -55,9 +55,9 @@ static void put_deployment(size_t peer, bool opts_in, int replicas)
                   "password", "secret", "secretName", "password"));
 }
 
-static struct core_object get(size_t peer, const char *key)
+static struct store_object get(size_t peer, const char *key)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[peer].core, key, &object));
     return object;
 }
@@ -73,7 +73,7 @@ static uint64_t started_count(void)
 /* Returns the version that the template was last restarted for, or 0. */
 static uint64_t restarted_for(size_t peer)
 {
-    const struct core_object object = get(peer, DEPLOYMENT);
+    const struct store_object object = get(peer, DEPLOYMENT);
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     const json_t *annotations = field_at(json, "spec.template.metadata.annotations");
     uint64_t hlc = strtoull(json_text(json_object_get(annotations, CHANGED)), NULL, 10);
@@ -103,7 +103,7 @@ static void teardown(void)
 
 START_TEST(a_secret_that_is_encrypted_again_has_not_changed)
 {
-    const struct core_object secret = get(1, SECRET);
+    const struct store_object secret = get(1, SECRET);
     buf_auto_t body = BUF_INIT;
     json_auto_t *json = json_loadb((const char *)secret.body.data, secret.body.size_bytes, 0, NULL);
     model_reseal_mark(json, (struct model_reseal){secret.version.hlc, secret.version.node});

@@ -108,7 +108,7 @@ static const char *reserved(const char *name)
 {
     static char volume[MODEL_NAME_CHARS_MAX + 1];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
+    struct store_object object;
     ck_assert(
         core_object(c.peers[1].core, key_of("persistentvolumeclaims/default", name), &object));
     ck_assert(model_reservation_key(object.key, object.uid, key));
@@ -120,7 +120,7 @@ static const char *reserved(const char *name)
 
 static json_t *read_volume(const char *name)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[1].core, key_of("persistentvolumes/", name), &object));
     return model_body_parse(object.body);
 }

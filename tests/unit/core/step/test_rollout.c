@@ -66,7 +66,7 @@ static void teardown(void)
 static void expect_progress(const char *reason)
 {
     for (size_t i = 0; i < 3; i++) {
-        struct core_object object;
+        struct store_object object;
         if (c.peers[i].core == NULL)
             continue;
         ck_assert(core_object(c.peers[i].core, DEPLOYMENT, &object));
@@ -81,7 +81,7 @@ static void expect_progress(const char *reason)
 
 static void expect_image(const char *image)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     const json_t *containers = field_at(json, "spec.template.spec.containers");
@@ -169,7 +169,7 @@ START_TEST(each_update_takes_one_revision_number)
     }
     cluster_run(&c, 10000);
     for (size_t i = 0; i < 3; i++) {
-        struct core_object object;
+        struct store_object object;
         ck_assert(core_object(c.peers[i].core, DEPLOYMENT, &object));
         json_auto_t *status = core_workload_status(c.peers[i].core, object.uid);
         ck_assert_int_eq(field_number(status, "revision", 0), 13);
@@ -203,7 +203,7 @@ static void apply(int replicas, const char *container, const char *pod)
 
 static void expect_replicas(int all, int updated)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
     json_t *status = core_workload_status(c.peers[1].core, object.uid);
     ck_assert_int_eq(field_number(status, "replicas", 0), all);
@@ -242,7 +242,7 @@ START_TEST(a_full_node_fails_only_the_pods_that_name_it)
     cluster_run(&c, 60000);
     core_each_assignment(c.peers[0].core, count_rejected, &rejected_count);
     ck_assert_int_eq(rejected_count, _i == 0 ? 0 : 3);
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
     json_auto_t *status = core_workload_status(c.peers[1].core, object.uid);
     ck_assert_int_eq(field_number(status, "readyReplicas", 0), _i == 0 ? 3 : 1);

@@ -88,7 +88,7 @@ static size_t runner(void)
 
 static void expect_status(size_t peer, const char *phase, const char *reason)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[peer].core, POD, &object));
     json_t *status = core_workload_status(c.peers[peer].core, object.uid);
     ck_assert_str_eq(field_text(status, "phase"), phase);
@@ -299,7 +299,7 @@ END_TEST
 /* Writes a step of the Pod's permit at `peer`, as its controller would. */
 static void write_permit(size_t peer, int step, size_t holder)
 {
-    struct core_object pod, permit;
+    struct store_object pod, permit;
     struct core_member self;
     char uid[MODEL_UID_TEXT_BYTES], key[128], node[17];
     ck_assert(core_object(c.peers[peer].core, POD, &pod));
@@ -407,7 +407,7 @@ static void apply_job(size_t peer, const char *fields)
 /* `reason` is that of the Job's first condition, or "". */
 static void expect_job_at(int line, size_t peer, const char *reason, int failed, uint64_t started)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[peer].core, JOB, &object));
     json_t *status = core_workload_status(c.peers[peer].core, object.uid);
     const char *found = field_text(json_array_get(field_at(status, "conditions"), 0), "reason");
@@ -601,7 +601,7 @@ static json_t *render_phase(void *context, const struct wire_assignment *state,
 /* Asks for the Pod's state as if the peer did not know its assignment. */
 static void expect_phase(size_t peer, enum wire_pod_phase expected)
 {
-    struct core_object object;
+    struct store_object object;
     enum wire_pod_phase phase = WIRE_POD_PHASE_PENDING;
     ck_assert(core_object(c.peers[peer].core, POD, &object));
     (void)core_pod_state(c.peers[peer].core, object.uid, NULL, render_phase, &phase);
@@ -678,7 +678,7 @@ START_TEST(a_pod_that_succeeds_after_its_verdict_stays_failed)
 }
 END_TEST
 
-static bool fail_on_object(void *context, const struct core_object *object)
+static bool fail_on_object(void *context, const struct store_object *object)
 {
     (void)context;
     ck_abort_msg("%s exists", object->key);

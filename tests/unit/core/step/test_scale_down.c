@@ -318,7 +318,7 @@ START_TEST(adopted_pods_are_ranked_with_the_others)
     cluster_run(&c, 2000);
     scale_at(0, 3, 5000);
     for (int i = 0; i < 3; i++) {
-        struct core_object object;
+        struct store_object object;
         struct event event = {.kind = EVENT_POD_STATUS,
                               .pod = {.state = WIRE_ASSIGNMENT_STATE_RUNNING}};
         ck_assert(core_object(c.peers[0].core,

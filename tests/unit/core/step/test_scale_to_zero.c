@@ -106,7 +106,7 @@ static void report_requests(size_t node, bool is_early)
 {
     struct wire_request_rate rate = {.concurrent_milli = open_counts[node] * 1000,
                                      .is_early = is_early};
-    struct core_object service;
+    struct store_object service;
     ck_assert(core_object(c.peers[node].core, SERVICE, &service));
     memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
@@ -422,7 +422,7 @@ END_TEST
 
 static void run_with_external(const char *value, unsigned steps)
 {
-    struct core_object object;
+    struct store_object object;
     ck_assert(core_object(c.peers[0].core, AUTOSCALER, &object));
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     json_t *metrics = json_object_get(json_object_get(json, "spec"), "metrics");

@@ -82,7 +82,7 @@ struct census {
     struct core *core;
     char text[256];
     size_t count;
-    struct core_object last;
+    struct store_object last;
 };
 
 static bool count_pod(void *context, const struct wire_assignment *assignment)
@@ -103,7 +103,7 @@ static size_t pods_with(size_t peer, int image)
     return census.count;
 }
 
-static bool count_record(void *context, const struct core_object *object)
+static bool count_record(void *context, const struct store_object *object)
 {
     struct census *census = context;
     if (strstr(object->key, census->text) != NULL) {
