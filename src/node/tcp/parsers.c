@@ -34,11 +34,19 @@ static void parser_free(struct tcp_parser *parser)
 }
 
 /* The worker is reaped when its socket closes, so that the loop does not wait for it to run. */
-void tcp_parser_kill(struct tcp_parser *parser)
+static void parser_signal(struct tcp_parser *parser)
 {
+    for (struct tcp_parser *newer = parser;
+         !parser->is_killed && (newer = TAILQ_NEXT(newer, link)) != NULL;)
+        newer->rank -= strcmp(newer->namespace_name, parser->namespace_name) == 0;
     (void)kill(parser->process.pid, SIGKILL);
     parser->is_killed = true;
     parser->is_kept = false;
+}
+
+void tcp_parser_kill(struct tcp_parser *parser)
+{
+    parser_signal(parser);
     parser->user = NULL;
 }
 
@@ -108,7 +116,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 }
 
 static struct tcp_parser *parser_start(struct tcp_parsers *parsers, const char *namespace_name,
-                                       struct error *error)
+                                       size_t rank, struct error *error)
 {
     struct worker_process process;
     int ends[2];
@@ -129,6 +137,7 @@ static struct tcp_parser *parser_start(struct tcp_parsers *parsers, const char *
                                   .namespace_name = mem_strdup(namespace_name),
                                   .process = process,
                                   .started_ms = uv_now(parsers->loop),
+                                  .rank = rank,
                                   .fd = ends[0],
                                   .poll = MEM_NEW(uv_poll_t)};
     ASSERT(uv_poll_init(parsers->loop, parser->poll, parser->fd) == 0 &&
@@ -140,17 +149,32 @@ static struct tcp_parser *parser_start(struct tcp_parsers *parsers, const char *
     return parser;
 }
 
+/* Returns true if a namespace that has `own_count` workers may start another. In a full pool, the
+ * namespace with the most loses one, whose query ends when it is reaped. */
+static bool claim_worker_slot(struct tcp_parsers *parsers, size_t own_count)
+{
+    struct tcp_parser *parser, *last = NULL;
+    size_t count = 0;
+    TAILQ_FOREACH (parser, &parsers->all, link) {
+        count += !parser->is_killed;
+        if (!parser->is_killed && parser->rank > (last != NULL ? last->rank : own_count))
+            last = parser;
+    }
+    if (count >= TCP_QUERY_WORKERS_MAX && last != NULL)
+        parser_signal(last);
+    return count < TCP_QUERY_WORKERS_MAX || last != NULL;
+}
+
 struct tcp_parser *tcp_parsers_find(struct tcp_parsers *parsers, const char *namespace_name,
                                     const void *pod, bool may_add, struct error *error)
 {
     struct tcp_parser *parser, *idle = NULL;
-    size_t pod_count = 0, busy_count = 0;
-    bool has_any = false;
+    size_t pod_count = 0, busy_count = 0, own_count = 0;
     TAILQ_FOREACH (parser, &parsers->all, link) {
         pod_count += parser->pod == pod;
         if (parser->is_killed || strcmp(parser->namespace_name, namespace_name) != 0)
             continue;
-        has_any = true;
+        own_count++;
         busy_count += parser->user != NULL;
         may_add = may_add && uv_now(parsers->loop) - parser->started_ms >= QUEUE_MS;
         if (idle == NULL && parser->user == NULL)
@@ -158,8 +182,9 @@ struct tcp_parser *tcp_parsers_find(struct tcp_parsers *parsers, const char *nam
     }
     if (pod_count >= (busy_count < TCP_QUERY_WORKERS_CROWDED ? TCP_QUERY_WORKERS_PER_POD_MAX : 1))
         return NULL;
-    return idle == NULL && (may_add || !has_any) ? parser_start(parsers, namespace_name, error)
-                                                 : idle;
+    return idle == NULL && (may_add || own_count == 0) && claim_worker_slot(parsers, own_count)
+               ? parser_start(parsers, namespace_name, own_count, error)
+               : idle;
 }
 
 struct tcp_parsers *tcp_parsers_new(uv_loop_t *loop, const struct worker_kind *kind,

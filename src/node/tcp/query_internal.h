@@ -27,6 +27,8 @@ enum packet_type {
 #define QUEUE_MS 25
 /* While a namespace has this many busy workers, each of its pods can take only one. */
 #define TCP_QUERY_WORKERS_CROWDED 32
+/* Of all namespaces together. */
+#define TCP_QUERY_WORKERS_MAX 128
 
 static inline bool packet_send(int fd, enum packet_type type, struct bytes body)
 {
@@ -46,6 +48,7 @@ struct tcp_parser {
     uv_poll_t *poll;
     uv_timer_t idle_timer;
     uint64_t started_ms;
+    size_t rank;  /* The number of older workers of its namespace that are not killed. */
     bool is_kept; /* It stays for the namespace's next round of probes. */
     bool is_killed;
     /* NULL while it is idle. `on_packet` gets an error instead of a packet if the worker exited. */

@@ -60,7 +60,7 @@ static uv_loop_t loop;
 static int listener;
 static struct sockaddr_in address;
 static struct tcp_parsers *parsers;
-static const char pods[TCP_QUERY_WORKERS_CROWDED];
+static const char pods[TCP_QUERY_WORKERS_MAX + 1];
 
 struct attempt {
     struct tcp_query *query; /* NULL once it is done. */
@@ -224,6 +224,26 @@ START_TEST(an_idle_worker_that_exits_is_replaced)
 }
 END_TEST
 
+START_TEST(a_full_pool_takes_a_worker_from_the_largest_namespace)
+{
+    struct attempt attempts[TCP_QUERY_WORKERS_MAX];
+    char name[16];
+    for (int i = 0; i < TCP_QUERY_WORKERS_MAX; i++) { /* Only the first two share a namespace. */
+        (void)snprintf(name, sizeof(name), "n%d", i > 0 ? i : 1);
+        start(&attempts[i], name, 1 + i, "partial");
+        while (busy_count() <= (size_t)i)
+            (void)uv_run(&loop, UV_RUN_ONCE);
+    }
+    ck_assert_ptr_null(tcp_parsers_find(parsers, "n2", pods, true, &ERROR_INIT));
+    (void)query_healthy_pod("a");
+    ck_assert_ptr_null(tcp_parsers_find(parsers, "b", pods, true, &ERROR_INIT));
+    (void)await(&attempts[1], TCP_QUERY_INCONCLUSIVE);
+    ck_assert_uint_eq(busy_count(), TCP_QUERY_WORKERS_MAX - 1);
+    for (int i = 0; i < TCP_QUERY_WORKERS_MAX; i++)
+        tcp_query_cancel(attempts[i].query);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/tcp/query");
@@ -238,6 +258,7 @@ int main(void)
     tcase_add_test(tcase, an_idle_worker_that_exits_is_replaced);
     tcase_add_loop_test(tcase, a_slow_pod_costs_no_new_worker, 0, 2);
     tcase_add_test(tcase, a_namespace_gets_workers_slowly_and_then_one_per_pod);
+    tcase_add_test(tcase, a_full_pool_takes_a_worker_from_the_largest_namespace);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
