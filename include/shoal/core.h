@@ -257,6 +257,8 @@ enum core_commit {
     /* The key's coordinator, or this node if it has lost the majority and gets no prompt
      * response. The successful reply then has a warning as its message. */
     CORE_COMMIT_PREFER_COORDINATED,
+    /* The key's coordinator. A quorum of the voters must respond before, and have it afterwards. */
+    CORE_COMMIT_QUORUM,
 };
 
 struct core_request {

@@ -33,7 +33,7 @@ void trust_require_majority(struct api_request *request)
     if (request->write == NULL)
         return;
     request->write->core_request.allows_minority = false;
-    request->write->core_request.commit = CORE_COMMIT_COORDINATED;
+    request->write->core_request.commit = CORE_COMMIT_QUORUM;
 }
 
 void trust_note_usage(struct api_request *request, const char *namespace_name,
@@ -92,7 +92,7 @@ static void submit_usage(struct api *api, const char *name, enum trust_usage usa
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct store_object stored = {.key = NULL};
     struct core_request write = {
-        .verb = CORE_APPLY, .key = key, .commit = CORE_COMMIT_COORDINATED, .has_base = true};
+        .verb = CORE_APPLY, .key = key, .commit = CORE_COMMIT_QUORUM, .has_base = true};
     json_auto_t *implicit = implicit_namespace_metadata(api, name);
     (void)snprintf(key, sizeof(key), "namespaces//%s", name);
     if (!namespace_exists(api, name) || core_raw_object(api->host.core, key, &stored) !=

@@ -81,7 +81,8 @@ void commit_take_result(struct core *core, struct commit *commit,
         commit->verdict = result->verdict;
     if (commit->phase == COMMIT_FETCHING && commit->fetched)
         require_incumbent(core, commit, result->incumbent);
-    const bool disagrees = commit->needs_quorum && position != POSITION_COORDINATOR &&
+    const bool disagrees = commit->needs_quorum && commit->phase != COMMIT_REPLICATING &&
+                           position != POSITION_COORDINATOR &&
                            result->coordinator != commit->list.nodes[0].node;
     if (!disagrees || core->now.boot_ms >= commit->round_boot_ms + DISAGREEMENT_MS)
         commit->answered |= position;

@@ -63,6 +63,13 @@ void commit_reject(struct core *core, struct commit *commit)
 
 /* ---- Accepted writes */
 
+static void begin_replication(struct core *core, struct commit *commit, uint64_t holder)
+{
+    commit_begin_round(core, commit, COMMIT_REPLICATING,
+                       POSITIONS_FIRST_TWO & ~coordinator_position(&commit->list, holder),
+                       commit->request.commit == CORE_COMMIT_QUORUM);
+}
+
 /* Stores the proposal, and starts to replicate it. `holder` is a node that is known to have it, or
  * 0. */
 static void accept(struct core *core, struct commit *commit, uint64_t holder)
@@ -78,8 +85,7 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
         fail_to_store(core, commit, &error);
         return;
     }
-    commit_begin_round(core, commit, COMMIT_REPLICATING,
-                       POSITIONS_FIRST_TWO & ~coordinator_position(&commit->list, holder), false);
+    begin_replication(core, commit, holder);
     commit->verdict = WIRE_COMMIT_VERDICT_ACCEPTED; /* Until a replica reports otherwise. */
     commit->deleted = BUF_INIT;
     if (!object->deleted)
@@ -430,7 +436,7 @@ static void follow_members(struct core *core, struct commit *commit)
     const bool is_preparing =
         commit->phase == COMMIT_FETCHING || commit->phase == COMMIT_ANNOUNCING;
     if (commit->phase == COMMIT_REPLICATING && !same_list)
-        commit_begin_round(core, commit, COMMIT_REPLICATING, POSITIONS_FIRST_TWO, false);
+        begin_replication(core, commit, 0);
     else if ((is_preparing && (!same_list || was_absent)) ||
              (commit->phase == COMMIT_PROPOSING && !same_coordinator))
         commit_begin_handover(core, commit);
@@ -487,7 +493,8 @@ static bool awaits_voters(struct core *core, struct commit *commit)
     if (commit->request.verb == CORE_FETCH || majority_is_lost(core) ||
         (commit->phase == COMMIT_PROPOSING && commit->verdict == WIRE_COMMIT_VERDICT_ACCEPTED))
         return false;
-    if (commit->poll == 0 && commit->phase < COMMIT_REPLICATING && may_delete(core, commit))
+    if (commit->poll == 0 && commit->phase < COMMIT_REPLICATING &&
+        (commit->request.commit == CORE_COMMIT_QUORUM || may_delete(core, commit)))
         commit->poll = majority_poll(core);
     if (commit->phase == COMMIT_FETCHING && !commit_deletes(commit) &&
         announcements_hold(core, coordinator_object_key(commit->key, commit->companion_key)))

@@ -59,7 +59,7 @@ struct commit {
     bool is_current;            /* This node has merged the coordinator's version of the key. */
     bool fetched;               /* The last fetch was that of a handover. */
 
-    uint64_t poll; /* For a deletion, the poll of the voters that it waits for. */
+    uint64_t poll; /* The poll of the voters that it waits for, or 0. */
     boot_ms_t
         announced_boot_ms;  /* When the voters were first told of a deletion, or BOOT_MS_NEVER. */
     uint64_t companion_hlc; /* That of the request, before a resumed deletion lowers it. */

@@ -855,6 +855,31 @@ START_TEST(a_restarted_node_admits_no_charge_until_it_is_synchronized)
 }
 END_TEST
 
+/* The coordinator is cut off with each other peer: before the write, or once it has stored it. */
+START_TEST(a_new_minority_completes_no_write_that_needs_a_quorum)
+{
+    const struct core_request write = {.verb = CORE_APPLY, .commit = CORE_COMMIT_QUORUM};
+    restart_cluster(5);
+    first = coordinator_at(0);
+    const size_t partner = (first + 1 + (size_t)_i / 2) % 5;
+    ck_assert_int_eq(await(send_request(first, write, "{}"), 20), ERROR_NONE);
+    cluster_run(&c, 1000);
+    const uint64_t before_hlc = version_at(first);
+    uint64_t request = _i % 2 == 1 ? send_request(first, write, "{\"n\":1}") : 0;
+    while (request != 0 && version_at(first) == before_hlc)
+        cluster_run(&c, 1);
+    for (size_t i = 0; i < 5; i++)
+        if (i != first && i != partner) {
+            cluster_cut(&c, first, i, true);
+            cluster_cut(&c, partner, i, true);
+        }
+    if (request == 0)
+        request = send_request(first, write, "{\"n\":1}");
+    ck_assert_int_eq(await(request, 20000), _i % 2 == 1 ? ERROR_TIMEOUT : ERROR_UNAVAILABLE);
+    ck_assert(_i % 2 == 1 || version_at(first) == before_hlc);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/commits");
@@ -904,6 +929,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_minority_write_that_has_lost_is_not_confirmed_in_the_same_term, 0,
                         2);
     tcase_add_test(tcase, a_restarted_node_admits_no_charge_until_it_is_synchronized);
+    tcase_add_loop_test(tcase, a_new_minority_completes_no_write_that_needs_a_quorum, 0, 8);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
