@@ -149,22 +149,24 @@ static bool collect(void *context, const struct store_object *object)
     return true;
 }
 
-/* Returns `role`, followed by every role that it selects, directly or through other roles. */
-static json_t *selected_by(struct api *api, json_t *role)
+/* Returns `role`, followed by every role that it selects, directly or through other roles. With
+ * `is_reversed`, those that select it follow instead. */
+static json_t *follow_selectors(struct api *api, json_t *role, bool is_reversed)
 {
     struct collection others = {.api = api, .roles = json_array()};
     json_t *selected = json_pack("[O]", role);
     for (size_t i = 0; i < BUILTINS_COUNT; i++)
         (void)json_array_append_new(others.roles, builtin_new(i));
     core_each_object(api->host.core, PREFIX, collect, &others);
-    JSON_ARRAY_FOREACH (selector, selected) {
-        bool aggregates = json_object_get(selector, "aggregationRule") != NULL;
-        for (size_t j = 0; aggregates && j < json_array_size(others.roles);) {
-            if (!selects(selector, json_array_get(others.roles, j))) {
+    JSON_ARRAY_FOREACH (known, selected) {
+        bool continues = is_reversed || json_object_get(known, "aggregationRule") != NULL;
+        for (size_t j = 0; continues && j < json_array_size(others.roles);) {
+            json_t *other = json_array_get(others.roles, j);
+            if (!(is_reversed ? selects(other, known) : selects(known, other))) {
                 j++;
                 continue;
             }
-            (void)json_array_append(selected, json_array_get(others.roles, j));
+            (void)json_array_append(selected, other);
             (void)json_array_remove(others.roles, j);
         }
     }
@@ -189,7 +191,8 @@ static void add_new_rules(const json_t *more, json_t *seen, json_t *rules)
  * count. A built-in role gets no rules from another, because its level already includes them. */
 static json_t *aggregate(struct api *api, json_t *role)
 {
-    json_t *selected = selected_by(api, role), *seen = json_object(), *rules = json_array();
+    json_t *selected = follow_selectors(api, role, false), *seen = json_object(),
+           *rules = json_array();
     bool for_builtin = clusterroles_is_builtin(field_text(role, "metadata.name"));
     for (size_t i = 1; i < json_array_size(selected); i++) {
         const json_t *source = json_array_get(selected, i);
@@ -201,6 +204,18 @@ static json_t *aggregate(struct api *api, json_t *role)
     json_decref(seen);
     json_decref(selected);
     return rules;
+}
+
+json_t *clusterroles_rules(struct api *api, json_t *role)
+{
+    return json_object_get(role, "aggregationRule") != NULL
+               ? aggregate(api, role)
+               : json_incref(json_object_get(role, "rules"));
+}
+
+json_t *clusterroles_including(struct api *api, json_t *role)
+{
+    return follow_selectors(api, role, true);
 }
 
 /* ---- Permissions */
@@ -234,10 +249,7 @@ bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_ro
         json_auto_t *role = builtin < BUILTINS_COUNT
                                 ? builtin_new(builtin)
                                 : json_incref(clusterrole_parsed(api, &object));
-        (void)json_object_set_new(computed, name,
-                                  json_object_get(role, "aggregationRule") != NULL
-                                      ? aggregate(api, role)
-                                      : json_incref(json_object_get(role, "rules")));
+        (void)json_object_set_new(computed, name, clusterroles_rules(api, role));
     }
     *ret_role =
         (struct role){.level = builtin < BUILTINS_COUNT ? builtins[builtin].level : ACCESS_NOBODY,

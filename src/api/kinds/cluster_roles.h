@@ -13,6 +13,10 @@ struct role {
 
 /* Returns false if there is no such ClusterRole. */
 bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_role);
+/* For a ClusterRole that need not be stored, these return new references: to its effective rules
+ * or NULL, and to an array of it and the roles that aggregate it. */
+json_t *clusterroles_rules(struct api *api, json_t *role);
+json_t *clusterroles_including(struct api *api, json_t *role);
 /* Discards the computed rules. Call it when the ClusterRole `key` changes. */
 void clusterroles_forget(struct api *api, const char *key);
 

@@ -315,6 +315,11 @@ static bool may_bind(struct api_request *request, const struct model_key *key,
     return false;
 }
 
+static enum rules_power power_of_role(const struct role *role)
+{
+    return role->level >= ACCESS_EDIT ? RULES_WRITE : rules_power_of(role->rules);
+}
+
 bool escalation_allows_binding(struct api_request *request, const struct model_object *object)
 {
     json_auto_t *binding = model_stored_parse(object->canonical, object->size_bytes);
@@ -329,15 +334,13 @@ bool escalation_allows_binding(struct api_request *request, const struct model_o
         role = (struct role){.rules = json_object_get(stored, "rules")};
         exists = stored != NULL;
     }
-    const enum rules_power power = !exists                     ? RULES_READ
-                                   : role.level >= ACCESS_EDIT ? RULES_WRITE
-                                                               : rules_power_of(role.rules);
+    const enum rules_power power = exists ? power_of_role(&role) : RULES_READ;
     return may_bind(request, &object->key, binding, exists ? &role : NULL) &&
            fits_rbac_limit(request, object) && subjects_admit(request, object, binding, power);
 }
 
 struct role_bindings {
-    const char *name;
+    const json_t *names; /* A set of roles. */
     json_t *items;
 };
 
@@ -345,24 +348,37 @@ static bool collect_role_binding(void *context, const struct store_object *objec
 {
     const struct role_bindings *bindings = context;
     json_auto_t *binding = model_body_parse(object->body);
-    if (strcmp(field_text(binding, "roleRef.name"), bindings->name) == 0)
+    if (json_object_get(bindings->names, field_text(binding, "roleRef.name")) != NULL)
         (void)json_array_append(bindings->items, binding);
     return true;
 }
 
-/* Widening a ClusterRole is like binding it. Pods that are running would gain its rights at once.
- */
-static bool bindings_allow_power(struct api_request *request, const struct model_object *object,
-                                 enum rules_power power)
+/* A role without rules may have lost them to a deletion, which is not checked. */
+static bool role_has_power(struct api *api, const char *name, enum rules_power power)
+{
+    struct role role;
+    return clusterroles_resolve(api, name, &role) &&
+           (role.level != ACCESS_NOBODY || json_array_size(role.rules) > 0) &&
+           power_of_role(&role) >= power;
+}
+
+/* Widening a ClusterRole is like binding it, and the roles that aggregate it. Pods that are running
+ * would gain its rights at once. */
+static bool bindings_allow_role(struct api_request *request, const struct model_object *object,
+                                json_t *json)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *items = json_array();
-    rbac_index_refresh(request->api);
-    const struct rbac_role *stored = rbac_index_cluster_role(request->api, object->key.name);
-    if (stored == NULL || stored->power < power)
+    json_auto_t *items = json_array(), *widened = json_object();
+    json_auto_t *rules = clusterroles_rules(request->api, json);
+    json_auto_t *roles = clusterroles_including(request->api, json);
+    const enum rules_power power = rules_power_of(rules);
+    JSON_ARRAY_FOREACH (role, roles)
+        if (!role_has_power(request->api, field_text(role, "metadata.name"), power))
+            (void)json_object_set_new(widened, field_text(role, "metadata.name"), json_true());
+    if (json_object_size(widened) > 0)
         core_each_object(request->api->host.core,
                          model_key_prefix(&model_kind_clusterrolebinding, "", prefix),
-                         collect_role_binding, &(struct role_bindings){object->key.name, items});
+                         collect_role_binding, &(struct role_bindings){widened, items});
     JSON_ARRAY_FOREACH (binding, items)
         if (!subjects_admit(request, object, binding, power))
             return false;
@@ -382,7 +398,5 @@ bool escalation_allows_role(struct api_request *request, const struct model_obje
             ? holds_reserved_rules(request, key, &role)
             : holds_role(request, key, &role, "the verb \"escalate\"");
     return allowed && fits_rbac_limit(request, object) &&
-           (key->namespace_name[0] != '\0' ||
-            bindings_allow_power(request, object,
-                                 aggregates ? RULES_READ : rules_power_of(role.rules)));
+           (key->namespace_name[0] != '\0' || bindings_allow_role(request, object, json));
 }
