@@ -14,6 +14,7 @@
 #include "metrics.h"
 #include "network/https.h"
 #include "network/net_check.h"
+#include "network/port_watch.h"
 #include "pods/pod_exec.h"
 #include "pods/pod_logs.h"
 #include "runtime/runtime.h"
@@ -54,6 +55,7 @@ static const struct api_host_node host_node = {
     .post = webhook_post,
     .has_outdated_shim = host_has_outdated_shim,
     .left = host_left,
+    .port_owner = port_watch_owner,
 };
 
 static struct instant host_now(void *context)

@@ -589,8 +589,8 @@ void ingress_proxy_serving(struct agent *agent, const char *problem)
         return;
     if (problem == NULL && (ingress_proxy->is_withheld[0] || ingress_proxy->is_withheld[1]))
         agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR,
-                      "the HTTP or HTTPS port is in use by a pod or a process on this node, or was "
-                      "in the last 15 minutes");
+                      "the HTTP or HTTPS port is in use by a Service, a pod or a process on this "
+                      "node, or was in the last 15 minutes");
     else
         agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
     (void)snprintf(ingress_proxy->problem, sizeof(ingress_proxy->problem), "%s",

@@ -6,11 +6,10 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "api/tenants.h"
 #include "base/ascii.h"
-#include "base/bytes.h"
 #include "base/memory.h"
 #include "model/decode/pod.h"
-#include "model/encoding/json_slice.h"
 #include "network/ports.h"
 #include "network_internal.h"
 #include "os/file.h"
@@ -46,14 +45,6 @@ bool port_watch_trusts(const struct agent *agent, const char *namespace_name)
     return is_trusted;
 }
 
-static bool shows_trust(struct bytes body)
-{
-    const struct bytes labels = slice_member(slice_from_member(body, "metadata"), "labels");
-    return bytes_equal_string(slice_member(labels, "pod-security.kubernetes.io/enforce"),
-                              "\"privileged\"") ||
-           bytes_equal_string(slice_annotation(body, "shoal.dev/used-by"), "\"administrators\"");
-}
-
 void port_watch_changed(struct agent *agent, const char *key)
 {
     struct port_watch *watch = agent->network->ports;
@@ -61,25 +52,40 @@ void port_watch_changed(struct agent *agent, const char *key)
     if (watch == NULL || !string_has_prefix(key, NAMESPACES_PREFIX))
         return;
     const char *name = key + strlen(NAMESPACES_PREFIX);
-    const bool is_trusted = core_object(agent->core, key, &object) && shows_trust(object.body);
+    const bool is_trusted =
+        core_object(agent->core, key, &object) && api_namespace_is_trusted(object.body);
     pthread_mutex_lock(&watch->lock);
     (void)(is_trusted ? json_object_set_new(watch->trusted, name, json_true())
                       : json_object_del(watch->trusted, name));
     pthread_mutex_unlock(&watch->lock);
 }
 
+static const uint8_t ip_protocols[] = {[MODEL_PROTOCOL_TCP] = IPPROTO_TCP,
+                                       [MODEL_PROTOCOL_UDP] = IPPROTO_UDP,
+                                       [MODEL_PROTOCOL_SCTP] = IPPROTO_SCTP};
+
+enum api_port_owner port_watch_owner(void *context, const char *namespace_name,
+                                     enum model_protocol protocol, uint16_t port)
+{
+    const struct agent *agent = context;
+    char owner[PODNET_NAMESPACE_BYTES];
+    if (agent->podnet == NULL ||
+        !podnet_find_port_owner(agent->podnet, ip_protocols[protocol], port, owner))
+        return API_PORT_FREE;
+    if (strcmp(owner, namespace_name) == 0)
+        return API_PORT_OWN;
+    return port_watch_trusts(agent, namespace_name) ? API_PORT_FREE : API_PORT_FOREIGN;
+}
+
 int port_watch_check(struct agent *agent, const struct model_pod *spec, struct error *error)
 {
-    static const uint8_t protocols[] = {[MODEL_PROTOCOL_TCP] = IPPROTO_TCP,
-                                        [MODEL_PROTOCOL_UDP] = IPPROTO_UDP,
-                                        [MODEL_PROTOCOL_SCTP] = IPPROTO_SCTP};
     if (agent->network->ports == NULL || spec->host_network ||
         port_watch_trusts(agent, spec->namespace_name))
         return 0;
     for (size_t i = 0; i < spec->containers_count; i++)
         for (size_t j = 0; j < spec->containers[i].ports_count; j++) {
             const struct model_port *declared = &spec->containers[i].ports[j];
-            struct podnet_port port = {.protocol = protocols[declared->protocol]};
+            struct podnet_port port = {.protocol = ip_protocols[declared->protocol]};
             const struct podnet_pod pod = {.namespace_name = spec->namespace_name,
                                            .is_confined = true,
                                            .ports = &port,

@@ -2,10 +2,9 @@
 #ifndef SHOAL_AGENT_NETWORK_PORT_WATCH_H
 #define SHOAL_AGENT_NETWORK_PORT_WATCH_H
 
-#include <stdbool.h>
+#include "api/host/node.h"
 
 struct agent;
-struct error;
 struct model_pod;
 
 /* Call it before pods are adopted. `on_proxy_ports` follows `podnet_is_proxy_port_taken`. */
@@ -17,6 +16,9 @@ void port_watch_changed(struct agent *agent, const char *key);
 bool port_watch_trusts(const struct agent *agent, const char *namespace_name);
 /* Fails if the pod is in a confined namespace, and one of its host ports has another owner. */
 int port_watch_check(struct agent *agent, const struct model_pod *spec, struct error *error);
+/* For `struct api_host_node`. */
+enum api_port_owner port_watch_owner(void *context, const char *namespace_name,
+                                     enum model_protocol protocol, uint16_t port);
 void port_watch_close(struct agent *agent);
 void port_watch_free(struct agent *agent);
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "api/host/node.h"
 #include "api/ingress.h"
 #include "base/memory_auto.h"
 #include "lookup/lookup.h"
@@ -30,6 +31,17 @@ static bool is_ingress_port(const struct services *services, enum model_protocol
 {
     const uint16_t *ports = services_ingress_ports(services);
     return protocol == MODEL_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
+}
+
+/* Returns true if tenants' Ingresses wait for a TCP port that the namespace has just had. */
+static bool may_return_to_port(struct api *api, const char *namespace_name, uint16_t port)
+{
+    const struct services *services = core_services(api->host.core);
+    return services_have_routes(services) &&
+           api_host_port_owner(&api->host, namespace_name, MODEL_PROTOCOL_TCP, port) ==
+               API_PORT_OWN &&
+           services_at_port(services, MODEL_PROTOCOL_TCP, port) == NULL &&
+           services_routes_are_by_tenants(services);
 }
 
 static bool is_api_port(struct write_check *check, const struct model_host_port *port)
@@ -129,9 +141,14 @@ bool exposure_record_service(struct api_request *request, const struct model_obj
     const struct port_request now = {api_now(request->api).wall_ms,
                                      !access_is_owner(&request->user)};
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    return json_object_set_new(
-               json, "shoal",
-               service_record_requests(body_before_write(request->api, object), after, now)) == 0;
+    const struct services *services = core_services(request->api->host.core);
+    json_t *record = service_record_requests(body_before_write(request->api, object), after, now);
+    for (size_t i = 0; i < 2; i++) {
+        const uint16_t port = services_ingress_ports(services)[i];
+        if (may_return_to_port(request->api, object->key.namespace_name, port))
+            record = service_record_return(services, after, port, now.is_by_tenant, record);
+    }
+    return json_object_set_new(json, "shoal", record) == 0;
 }
 
 bool exposure_record_ingress(struct api_request *request, const struct model_object *object,
@@ -172,9 +189,16 @@ static void check_port_is_free(struct write_check *check, enum model_protocol pr
                    "port %u on the nodes is used by Service %s/%s; use another port", port,
                    holder->namespace_name, holder->name);
     else if (holder == NULL && is_ingress_port(services, protocol, port) &&
-             services_have_routes(services))
+             services_have_routes(services) &&
+             !may_return_to_port(check->api, check->namespace_name, port))
         buf_printf(&check->reason,
                    "port %u on the nodes serves the Ingresses; use an Ingress or another port",
+                   port);
+    else if (holder == NULL && api_host_port_owner(&check->api->host, check->namespace_name,
+                                                   protocol, port) == API_PORT_FOREIGN)
+        buf_printf(&check->reason,
+                   "port %u on the nodes had another owner in the last 15 minutes; wait, or use "
+                   "another port",
                    port);
 }
 
@@ -186,9 +210,15 @@ static void check_service(struct write_check *check)
         return;
     const struct service *stored =
         services_find(core_services(check->core), check->namespace_name, check->name);
-    for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++)
-        if (listens_on_nodes(&spec) && !wants_port(stored, &spec.ports[i]))
-            check_port_is_free(check, spec.ports[i].protocol, spec.ports[i].port);
+    for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++) {
+        const struct model_service_port *port = &spec.ports[i];
+        if (listens_on_nodes(&spec) && !wants_port(stored, port))
+            check_port_is_free(check, port->protocol, port->port);
+        /* Allocation has dealt with a node port that is in use. */
+        if (port->node_port != 0 && check->reason.size_bytes == 0 &&
+            services_at_port(core_services(check->core), port->protocol, port->node_port) == NULL)
+            check_port_is_free(check, port->protocol, port->node_port);
+    }
     model_service_fini(&spec);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/tenants.h"
 #include "api/token.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
@@ -37,6 +38,12 @@ struct trust trust_parse(struct bytes namespace_body)
     while (trust.usage > USED_BY_NOBODY && strcmp(trust_usage_names[trust.usage], text) != 0)
         trust.usage--;
     return trust;
+}
+
+bool api_namespace_is_trusted(struct bytes body)
+{
+    const struct trust trust = trust_parse(body);
+    return trust.has_label || trust.usage == USED_BY_ADMINISTRATORS;
 }
 
 /* A quarantine must not make the namespace forget its tenants. */

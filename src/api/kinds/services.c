@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/host/node.h"
 #include "autoscalers.h"
 #include "base/address.h"
 #include "base/bytes.h"
@@ -211,7 +212,10 @@ json_t *service_status(struct api *api, const struct store_object *object)
 
 /* ---- Writing */
 
+#define NODE_PORT_TRIES_MAX 16
+
 struct writing {
+    struct api *api;
     const struct core *core;
     const struct services *services;
     const struct service *current; /* NULL if not in the table, as in safe mode. */
@@ -254,7 +258,7 @@ static bool is_used_here(const struct writing *writing, const json_t *port, uint
     return false;
 }
 
-/* Allocates a node port that no other port in this document uses. */
+/* Allocates a node port that no other port in this document uses, and no namespace keeps. */
 static void choose_node_port(const struct writing *writing, json_t *port, size_t index)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
@@ -265,9 +269,15 @@ static void choose_node_port(const struct writing *writing, json_t *port, size_t
         if (other != port && protocol_of(other) == protocol_of(port))
             used[used_count++] = (uint16_t)field_number(other, "nodePort", 0);
     }
-    uint16_t number =
-        services_choose_port(writing->services, protocol_of(port), writing->namespace_name,
-                             writing->name, index, used, used_count);
+    uint16_t number = 0;
+    for (size_t i = 0; i < NODE_PORT_TRIES_MAX; i++) {
+        number = services_choose_port(writing->services, protocol_of(port), writing->namespace_name,
+                                      writing->name, index + i * MODEL_SERVICE_PORTS_MAX, used,
+                                      used_count);
+        if (api_host_port_owner(&writing->api->host, writing->namespace_name, protocol_of(port),
+                                number) != API_PORT_FOREIGN)
+            break;
+    }
     if (number != 0)
         (void)json_object_set_new(port, "nodePort", json_integer(number));
 }
@@ -567,7 +577,8 @@ static json_t *stored_service(struct api *api, const struct resource_path *path,
 bool service_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     const char *name = field_text(json, "metadata.name");
-    struct writing writing = {.core = request->api->host.core,
+    struct writing writing = {.api = request->api,
+                              .core = request->api->host.core,
                               .services = table_of(request->api),
                               .namespace_name = path->namespace_name,
                               .name = name,

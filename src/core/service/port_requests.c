@@ -61,6 +61,21 @@ json_t *service_record_requests(struct bytes before, struct bytes after,
     return json_object_size(records) > 0 ? json_pack("{s:O}", "ports", records) : NULL;
 }
 
+json_t *service_record_return(const struct services *services, struct bytes after, uint16_t port,
+                              bool is_by_tenant, json_t *record)
+{
+    char key[PORT_KEY_BYTES];
+    json_auto_t *ports = requested_ports(after);
+    if (json_object_get(ports, port_key(MODEL_PROTOCOL_TCP, port, key)) == NULL)
+        return record;
+    if (record == NULL)
+        record = json_pack("{s:{}}", "ports");
+    (void)json_object_set_new(
+        json_object_get(record, "ports"), key,
+        json_pack("[I, b, b]", (json_int_t)services->ingress_wall_ms - 1, is_by_tenant, true));
+    return record;
+}
+
 struct port_request service_port_request(const struct service *service,
                                          enum model_protocol protocol, uint16_t port)
 {
@@ -74,9 +89,10 @@ struct port_request service_port_request(const struct service *service,
     const json_t *record = entry->requests != NULL
                                ? json_object_get(entry->requests, port_key(protocol, port, key))
                                : NULL;
-    return (struct port_request){
-        max_u64(entry->created_wall_ms, (uint64_t)json_integer_value(json_array_get(record, 0))),
-        json_is_true(json_array_get(record, 1))};
+    const bool has_returned = json_is_true(json_array_get(record, 2));
+    return (struct port_request){max_u64(has_returned ? 0 : entry->created_wall_ms,
+                                         (uint64_t)json_integer_value(json_array_get(record, 0))),
+                                 json_is_true(json_array_get(record, 1))};
 }
 
 /* ---- The ports of the ingress proxy */

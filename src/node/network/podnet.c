@@ -39,6 +39,7 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     podnet->has_policies = true;
     podnet->dns_port = podnet_find_dns_port(podnet);
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
+    ASSERT(pthread_mutex_init(&podnet->reviewed_lock, NULL) == 0);
     pool_init(&podnet->pool, UINT32_C(1) << (32 - config->prefix_bits));
     (void)podnet_open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
     (void)podnet_open_socket(NETLINK_NETFILTER, &podnet->flows_socket, error);
@@ -70,6 +71,8 @@ void podnet_close(struct podnet *podnet)
     mem_free(podnet->metadata_tenants);
     mem_free(podnet->published);
     mem_free(podnet->ports.owners);
+    mem_free(podnet->reviewed.owners);
+    pthread_mutex_destroy(&podnet->reviewed_lock);
     mem_free(podnet->peers);
     podnet_free_frontends(podnet);
     explicit_bzero(podnet->private_key, sizeof(podnet->private_key));
@@ -106,6 +109,7 @@ int podnet_purge(const char *name, struct error *error)
     podnet->watch_fd = -1;
     podnet->gateway_index = (int)if_nametoindex(name);
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
+    ASSERT(pthread_mutex_init(&podnet->reviewed_lock, NULL) == 0);
     (void)podnet_open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
     int result = podnet_open_socket(NETLINK_ROUTE, &podnet->socket, error);
     if (result == 0)

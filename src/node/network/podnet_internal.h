@@ -130,11 +130,12 @@ struct podnet {
     struct podnet_published *published;
     size_t published_count, published_capacity;
     struct port_table ports;
+    struct port_table reviewed; /* A copy for the event loop. It needs only `reviewed_lock`. */
+    pthread_mutex_t reviewed_lock;
     uint16_t proxy_ports[2];
     bool has_proxy_socket[2]; /* In the latest list of sockets. */
-    /* These need no lock. Until `proxy_until_ms`, a socket on the port is the proxy's. */
+    /* It needs no lock. Until then, a socket on the port is the proxy's. */
     _Atomic uint64_t proxy_until_ms[2];
-    _Atomic bool is_proxy_port_taken[2];
     bool lacks_listeners;      /* The kernel did not list the host's sockets. */
     struct podnet_peer *peers; /* Other nodes, sorted by `network` and `rank`. */
     size_t peers_count;

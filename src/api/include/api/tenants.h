@@ -8,5 +8,7 @@
  * has rights outside the namespace. */
 bool api_excludes_tenants(struct api *api, const char *namespace_name, const char *account,
                           struct bytes body);
+/* Returns true if a canonical Namespace says that it is trusted with the nodes. */
+bool api_namespace_is_trusted(struct bytes body);
 
 #endif

@@ -134,17 +134,35 @@ void podnet_note_proxy(struct podnet *podnet, size_t index, enum podnet_proxy_st
         podnet->proxy_until_ms[index] = monotonic_ms() + PROXY_CLOSING_MS;
 }
 
-bool podnet_is_proxy_port_taken(const struct podnet *podnet, size_t index)
+bool podnet_is_proxy_port_taken(struct podnet *podnet, size_t index)
 {
-    return podnet->is_proxy_port_taken[index];
+    bool is_taken = false;
+    pthread_mutex_lock(&podnet->reviewed_lock);
+    for (enum port_kind kind = 0; kind < PORT_SHOAL; kind++)
+        is_taken |= port_table_has_tcp(&podnet->reviewed, kind, podnet->proxy_ports[index]);
+    pthread_mutex_unlock(&podnet->reviewed_lock);
+    return is_taken;
 }
 
-static void update_proxy_ports(struct podnet *podnet)
+bool podnet_find_port_owner(struct podnet *podnet, uint8_t protocol, uint16_t port,
+                            char ret_name[static PODNET_NAMESPACE_BYTES])
 {
-    for (size_t i = 0; i < 2; i++)
-        podnet->is_proxy_port_taken[i] =
-            port_table_has_tcp(&podnet->ports, PORT_HOST, podnet->proxy_ports[i]) ||
-            port_table_has_tcp(&podnet->ports, PORT_POD, podnet->proxy_ports[i]);
+    pthread_mutex_lock(&podnet->reviewed_lock);
+    const struct port_owner *owner = port_table_find_shared(&podnet->reviewed, protocol, port);
+    if (owner != NULL)
+        memcpy(ret_name, owner->namespace_name, PODNET_NAMESPACE_BYTES);
+    pthread_mutex_unlock(&podnet->reviewed_lock);
+    return owner != NULL;
+}
+
+static void copy_reviewed_ports(struct podnet *podnet)
+{
+    const struct port_table *ports = &podnet->ports;
+    pthread_mutex_lock(&podnet->reviewed_lock);
+    mem_free(podnet->reviewed.owners);
+    podnet->reviewed.owners = mem_dup(ports->owners, ports->count * sizeof(ports->owners[0]));
+    podnet->reviewed.count = ports->count;
+    pthread_mutex_unlock(&podnet->reviewed_lock);
 }
 
 static void note_listener(struct podnet *podnet, const struct port_owner *listener)
@@ -237,7 +255,7 @@ void podnet_load_ports(struct podnet *podnet, const char *saved,
     pthread_mutex_lock(&podnet->lock);
     memcpy(podnet->proxy_ports, proxy_ports, sizeof(podnet->proxy_ports));
     port_table_load(&podnet->ports, saved, monotonic_ms());
-    update_proxy_ports(podnet);
+    copy_reviewed_ports(podnet);
     pthread_mutex_unlock(&podnet->lock);
 }
 
@@ -246,7 +264,7 @@ void podnet_review_ports(struct podnet *podnet, struct podnet_ports_review *revi
     pthread_mutex_lock(&podnet->lock);
     review->has_lost_frontends = podnet_update_ports(podnet);
     port_table_expire(&podnet->ports, &review->declared, monotonic_ms());
-    update_proxy_ports(podnet);
+    copy_reviewed_ports(podnet);
     port_table_next_idle(&podnet->ports, review->declared.namespace_name);
     buf_clear(&review->conflict);
     for (size_t i = 0; i < podnet->published_count && review->conflict.size_bytes == 0; i++) {

@@ -33,9 +33,7 @@ static bool outranks(const struct port_owner *wanted, const struct port_owner *o
 {
     if (wanted->kind == PORT_HOST || wanted->kind == PORT_SHOAL)
         return true;
-    if (owner->kind == PORT_SERVICE) /* The core has decided between Services, for all nodes. */
-        return wanted->kind == PORT_SERVICE || !wanted->is_confined;
-    return !owner->is_active && (!wanted->is_confined || owner->kind == PORT_SHOAL);
+    return !wanted->is_confined && (!owner->is_active || owner->kind == PORT_SERVICE);
 }
 
 static bool is_same_owner(const struct port_owner *a, const struct port_owner *b)
@@ -70,6 +68,28 @@ static void uncount_owner(struct port_table *table, const struct port_owner *own
     table->is_unsaved |= owner->is_lasting;
 }
 
+static void remove_port_owner(struct port_table *table, size_t at)
+{
+    struct port_owner *owner = &table->owners[at];
+    uncount_owner(table, owner);
+    memmove(owner, owner + 1, (--table->count - at) * sizeof(*owner));
+}
+
+/* Otherwise a tenant could reserve every port by creating and deleting Services. */
+static void limit_idle_ports(struct port_table *table, const char *namespace_name)
+{
+    size_t count = 0, oldest = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct port_owner *owner = &table->owners[i];
+        if (!owner->is_active && owner->kind == PORT_SERVICE &&
+            strcmp(owner->namespace_name, namespace_name) == 0 &&
+            (count++ == 0 || owner->used_ms < table->owners[oldest].used_ms))
+            oldest = i;
+    }
+    if (count > PORT_IDLE_MAX)
+        remove_port_owner(table, oldest);
+}
+
 static void renew_owner(struct port_table *table, struct port_owner *owner, uint64_t now_ms)
 {
     owner->is_active = true;
@@ -93,12 +113,10 @@ const char *port_table_take(struct port_table *table, const struct port_owner *w
             renew_owner(table, owner, now_ms);
             return NULL;
         }
-        if (are_rivals(wanted, owner)) {
-            uncount_owner(table, owner);
-            memmove(owner, owner + 1, (--table->count - at) * sizeof(*owner));
-        } else {
+        if (are_rivals(wanted, owner))
+            remove_port_owner(table, at);
+        else
             at++;
-        }
     }
     if (table->counts[wanted->kind] >= PORT_OWNERS_MAX)
         return NULL;
@@ -108,6 +126,8 @@ const char *port_table_take(struct port_table *table, const struct port_owner *w
     table->owners[at] = *wanted;
     table->owners[at].taken_ms = now_ms;
     renew_owner(table, &table->owners[at], now_ms);
+    if (wanted->kind == PORT_SERVICE)
+        limit_idle_ports(table, wanted->namespace_name);
     return NULL;
 }
 
@@ -118,6 +138,19 @@ bool port_table_has_tcp(const struct port_table *table, enum port_kind kind, uin
         if (table->owners[i].kind == kind && table->owners[i].protocol == IPPROTO_TCP)
             return true;
     return false;
+}
+
+const struct port_owner *port_table_find_shared(const struct port_table *table, uint8_t protocol,
+                                                uint16_t port)
+{
+    for (size_t i = first_owner_at(table, port); i < table->count && table->owners[i].port == port;
+         i++) {
+        const struct port_owner *owner = &table->owners[i];
+        if (owner->protocol == protocol &&
+            (owner->kind == PORT_SERVICE || owner->kind == PORT_SHOAL))
+            return owner;
+    }
+    return NULL;
 }
 
 void port_table_idle(struct port_table *table)
@@ -131,7 +164,7 @@ static bool keeps_port(const struct port_owner *owner, const struct podnet_decla
 {
     if (owner->is_active || !owner->is_lasting)
         return owner->is_active;
-    if (now_ms - owner->used_ms < (owner->kind == PORT_HOST ? PORT_HOST_KEPT_MS : PORT_KEPT_MS))
+    if (now_ms - owner->used_ms < (owner->kind == PORT_POD ? PORT_POD_KEPT_MS : PORT_KEPT_MS))
         return true;
     return owner->kind == PORT_POD &&
            (declared == NULL || strcmp(declared->namespace_name, owner->namespace_name) != 0 ||
@@ -194,7 +227,8 @@ void port_table_load(struct port_table *table, const char *text, uint64_t now_ms
         owner.protocol = (uint8_t)strtoul(at, &at, 10);
         owner.ip = (uint32_t)strtoul(at, &at, 10);
         owner.port = (uint16_t)strtoul(at, &at, 10);
-        if (kind >= PORT_SHOAL || owner.port == 0 || at >= end || end - at > PODNET_NAMESPACE_BYTES)
+        if (kind >= PORT_KINDS_COUNT || owner.port == 0 || at >= end ||
+            end - at > PODNET_NAMESPACE_BYTES)
             continue;
         owner.kind = (enum port_kind)kind;
         memcpy(owner.namespace_name, at + 1, (size_t)(end - at - 1));

@@ -6,13 +6,15 @@
 
 /* How long an owner keeps a port that it no longer uses. A pod's namespace also keeps it for as
  * long as one of its workloads declares it. */
-#define PORT_HOST_KEPT_MS (15 * 60000)
-#define PORT_KEPT_MS      30000
+#define PORT_KEPT_MS     (15 * 60000)
+#define PORT_POD_KEPT_MS 30000
 /* Until it is this old, a UDP socket on an ephemeral port is taken for a client's. */
 #define PORT_CLIENT_MS 60000
 
 #define PORT_OWNERS_MAX   16384 /* Of each kind. */
 #define PORT_CONFINED_MAX 2048  /* For the pods of one confined namespace. */
+/* Beyond this many idle ports, each new port of a namespace's Services replaces one. */
+#define PORT_IDLE_MAX 32
 
 enum port_kind { PORT_HOST, PORT_SERVICE, PORT_POD, PORT_SHOAL, PORT_KINDS_COUNT };
 
@@ -42,6 +44,9 @@ const char *port_table_obstacle(const struct port_table *table, const struct por
 const char *port_table_take(struct port_table *table, const struct port_owner *wanted,
                             uint64_t now_ms);
 bool port_table_has_tcp(const struct port_table *table, enum port_kind kind, uint16_t port);
+/* Returns the Service or the part of Shoal that owns a port, or NULL. */
+const struct port_owner *port_table_find_shared(const struct port_table *table, uint8_t protocol,
+                                                uint16_t port);
 /* Makes every owner idle. Those that still use their ports must take them again. */
 void port_table_idle(struct port_table *table);
 /* Removes the idle owners whose time is up. `declared` may be NULL. */

@@ -38,11 +38,12 @@ static void reboot(void)
 START_TEST(a_tenant_takes_no_port_even_after_a_reboot)
 {
     const struct port_owner *owners[] = {OWNER(PORT_HOST, "", false), OWNER(PORT_POD, "bank", true),
-                                         OWNER(PORT_SERVICE, "bank", true)};
+                                         OWNER(PORT_SERVICE, "bank", true),
+                                         OWNER(PORT_SHOAL, "(proxy)", false)};
     ck_assert(takes(owners[_i]));
     for (int i = 0; i < 2; i++) {
         ck_assert(!takes(OWNER(PORT_POD, "shop", true)));
-        ck_assert(owners[_i]->kind == PORT_SERVICE || !takes(OWNER(PORT_SERVICE, "shop", true)));
+        ck_assert(!takes(OWNER(PORT_SERVICE, "shop", true)));
         if (i == 0)
             reboot();
         port_table_expire(&table, NULL, PORT_KEPT_MS - 1);
@@ -72,7 +73,7 @@ START_TEST(a_namespace_keeps_a_port_while_it_declares_it)
     port_table_expire(&table, &(struct podnet_declared){.namespace_name = "shop"}, UINT32_MAX);
     ck_assert(!takes(OWNER(PORT_POD, "shop", true)));
     declared.ports[22 / 8] = 0;
-    port_table_expire(&table, &declared, PORT_KEPT_MS);
+    port_table_expire(&table, &declared, PORT_POD_KEPT_MS);
     ck_assert(takes(OWNER(PORT_POD, "shop", true)));
 }
 END_TEST
@@ -83,10 +84,23 @@ START_TEST(the_ports_of_the_host_expire)
         takes(&(struct port_owner){.kind = PORT_HOST, .port = 50000, .protocol = IPPROTO_UDP}));
     ck_assert(!table.is_unsaved && takes(OWNER(PORT_HOST, "", false)));
     port_table_idle(&table);
-    port_table_expire(&table, NULL, PORT_HOST_KEPT_MS - 1);
+    port_table_expire(&table, NULL, PORT_KEPT_MS - 1);
     ck_assert(table.count == 1 && table.owners[0].port == 22);
-    port_table_expire(&table, NULL, PORT_HOST_KEPT_MS);
+    port_table_expire(&table, NULL, PORT_KEPT_MS);
     ck_assert_uint_eq(table.count, 0);
+}
+END_TEST
+
+START_TEST(a_namespace_cannot_collect_idle_ports)
+{
+    struct port_owner *wanted = OWNER(PORT_SERVICE, "shop", true);
+    ck_assert(takes(OWNER(PORT_SERVICE, "bank", true)));
+    for (wanted->port = 100; wanted->port < 200; wanted->port++) {
+        port_table_idle(&table);
+        ck_assert(takes(wanted));
+    }
+    ck_assert_uint_eq(table.count, PORT_IDLE_MAX + 2);
+    ck_assert_str_eq(port_table_find_shared(&table, IPPROTO_TCP, 22)->namespace_name, "bank");
 }
 END_TEST
 
@@ -95,11 +109,12 @@ int main(void)
     Suite *suite = suite_create("node/network/port_table");
     TCase *tcase = tcase_create("port_table");
     tcase_add_checked_fixture(tcase, NULL, teardown);
-    tcase_add_loop_test(tcase, a_tenant_takes_no_port_even_after_a_reboot, 0, 3);
+    tcase_add_loop_test(tcase, a_tenant_takes_no_port_even_after_a_reboot, 0, 4);
     tcase_add_loop_test(tcase, an_administrator_takes_a_port_only_while_the_host_does_not_listen, 0,
                         2);
     tcase_add_test(tcase, a_namespace_keeps_a_port_while_it_declares_it);
     tcase_add_test(tcase, the_ports_of_the_host_expire);
+    tcase_add_test(tcase, a_namespace_cannot_collect_idle_ports);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -5,6 +5,9 @@
 #include <jansson.h>
 
 #include "api/host.h"
+#include "model/types.h"
+
+enum api_port_owner { API_PORT_FREE, API_PORT_OWN, API_PORT_FOREIGN };
 
 struct api_host_node {
     /* Persistently sets this node's labels, taints and cordon state from `node`, a validated Node
@@ -24,6 +27,19 @@ struct api_host_node {
     bool (*has_outdated_shim)(void *context);
     /* Signals that this node has left the cluster. The agent exits after the response is sent. */
     void (*left)(void *context);
+    /* Returns whether this node keeps a port for the namespace's Services, or against them for
+     * other Services or the Ingresses, even deleted ones. May be NULL. */
+    enum api_port_owner (*port_owner)(void *context, const char *namespace_name,
+                                      enum model_protocol protocol, uint16_t port);
 };
+
+static inline enum api_port_owner api_host_port_owner(const struct api_host *host,
+                                                      const char *namespace_name,
+                                                      enum model_protocol protocol, uint16_t port)
+{
+    return host->node->port_owner != NULL
+               ? host->node->port_owner(host->context, namespace_name, protocol, port)
+               : API_PORT_FREE;
+}
 
 #endif

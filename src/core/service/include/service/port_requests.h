@@ -18,6 +18,10 @@ struct port_request {
  * that `before` lacks get `request`. `before` is empty for a new Service. */
 json_t *service_record_requests(struct bytes before, struct bytes after,
                                 struct port_request request);
+/* Dates the request of `after` for a TCP port, if it has one, before the oldest Ingress. There must
+ * be an Ingress. Consumes `record`, from the function above, and returns its replacement. */
+json_t *service_record_return(const struct services *services, struct bytes after, uint16_t port,
+                              bool is_by_tenant, json_t *record);
 /* `service` must be in the table. */
 struct port_request service_port_request(const struct service *service,
                                          enum model_protocol protocol, uint16_t port);

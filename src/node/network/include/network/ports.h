@@ -30,11 +30,14 @@ void podnet_review_ports(struct podnet *podnet, struct podnet_ports_review *revi
 /* Like podnet_attach()'s check of the owners, as of the last review. */
 int podnet_check_owners(struct podnet *podnet, const struct podnet_pod *pod, struct error *error);
 
-/* These two never block. `index` refers to `proxy_ports`. */
+/* These never wait for the kernel. `index` refers to `proxy_ports`. */
 enum podnet_proxy_state { PODNET_PROXY_FAILED, PODNET_PROXY_CLOSED, PODNET_PROXY_OPEN };
 /* Tells the proxy's socket from one of the host. Call it before the proxy listens. */
 void podnet_note_proxy(struct podnet *podnet, size_t index, enum podnet_proxy_state state);
-/* Returns true if the host or a pod owns the port. */
-bool podnet_is_proxy_port_taken(const struct podnet *podnet, size_t index);
+/* Returns true if the host, a Service or a pod owned the port at the last review. */
+bool podnet_is_proxy_port_taken(struct podnet *podnet, size_t index);
+/* Likewise for a Service or Shoal. `ret_name` is the Service's namespace, or else no valid name. */
+bool podnet_find_port_owner(struct podnet *podnet, uint8_t protocol, uint16_t port,
+                            char ret_name[static PODNET_NAMESPACE_BYTES]);
 
 #endif
