@@ -180,6 +180,7 @@ static void host_submit(void *context, const struct core_request *request,
     rig->submits[rig->submits_count++] =
         (struct rig_submit){.id = ++rig->submits_made_count, .reply = reply, .user = user};
     event.request.id = rig->submits_made_count;
+    rig->quorum_submits_count += request->commit == CORE_COMMIT_QUORUM;
     rig->last_ack = request->ack;
     step(rig, &event);
 }

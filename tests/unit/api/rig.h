@@ -72,7 +72,7 @@ struct rig {
     struct rig_submit submits[RIG_SUBMITS_MAX];
     size_t submits_count;
     enum core_ack last_ack; /* Of the latest request to the core. */
-    uint64_t submits_made_count;
+    uint64_t submits_made_count, quorum_submits_count;
     struct rig_load *load; /* A finished load that has not been reported yet. */
     size_t loads_open_count, logs_open_count;
     size_t log_stop_at; /* Number of lines after which a log follower must wait. */

@@ -491,6 +491,70 @@ START_TEST(a_tenant_can_neither_grant_nor_borrow)
 }
 END_TEST
 
+START_TEST(aggregation_is_checked_like_a_wider_role)
+{
+#define ROLES                RBAC "/clusterroles"
+#define PART(name, of, more) "{'metadata':{'name':'" name "','labels':{'of':'" of "'}}," more "}"
+#define ALLOWS(verb)         "'rules':[{'apiGroups':['*'],'resources':['*'],'verbs':['" verb "']}]"
+#define SELECTS(of)          "'aggregationRule':{'clusterRoleSelectors':[{'matchLabels':{'of':'" of "'}}]}"
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(owner, ROLES, PART("top", "none", SELECTS("top")), 201);
+    post(owner, ROLES, PART("middle", "top", SELECTS("middle")), 201);
+    post(owner, ROLES, PART("grant", "middle", ALLOWS("use")), 201);
+    post(owner, ROLES, PART("reader", "other", ALLOWS("get")), 201);
+    post(owner, EVERYWHERE, BINDING("top", GROUP), 201);
+    if (_i == 1)
+        call(owner, "", "DELETE", ROLES "/grant", "", 200);
+    post(owner, ROLES, PART("new", "middle", ALLOWS("get")), 403);
+    SAYS("other writers");
+    patch(owner, ROLES "/reader", PART("reader", "top", ALLOWS("get")), 403);
+    patch(owner, ROLES "/middle", "{" SELECTS("other") "}", 403);
+    post(owner, ROLES, PART("new", "middle", ALLOWS("use")), 201);
+    post(owner, EVERYWHERE, BINDING("middle", USER), 201);
+    call(owner, "", "DELETE", EVERYWHERE "/top", "", 200);
+    post(owner, ROLES, PART("writer", "middle", ALLOWS("create")), 201);
+    WARNS("cluster-wide write access");
+}
+END_TEST
+
+static enum api_port_owner keep_even_ports(void *context, const char *namespace_name,
+                                           enum model_protocol protocol, uint16_t port)
+{
+    (void)context, (void)namespace_name, (void)protocol;
+    return port % 2 == 0 ? API_PORT_FOREIGN : API_PORT_FREE;
+}
+
+START_TEST(a_tenant_gets_no_port_that_the_node_keeps)
+{
+#define BALANCERS DEFAULT "/services"
+#define BALANCER(port)                                                                             \
+    "{'metadata':{'name':'s'},'spec':{'type':'LoadBalancer','ports':[{" port "}]}}"
+    obtain(owner, ACCESS, TENANT, tenant);
+    rig.host.node.port_owner = keep_even_ports;
+    post(tenant, BALANCERS, BALANCER("'port':5432"), 403);
+    SAYS("had another owner");
+    post(tenant, BALANCERS, BALANCER("'port':1,'nodePort':30000"), 403);
+    post(owner, BALANCERS "?dryRun=All", BALANCER("'port':5432,'nodePort':30000"), 201);
+    for (int i = 0; i < 8; i++)
+        post(tenant, BALANCERS,
+             "{'metadata':{'generateName':'s'},'spec':{'type':'NodePort','ports':[{'port':2}]}}",
+             201);
+}
+END_TEST
+
+START_TEST(trust_and_new_privileges_ask_the_voters)
+{
+    post(owner, PODS, POD(""), 201);
+    ck_assert_uint_eq(rig.quorum_submits_count, 0);
+    call(owner, APPLY, "PATCH", WEB "?fieldManager=m",
+         WORKLOAD("Deployment", "'hostPID':true," CONTAINER("main", "")), 201);
+    ck_assert_uint_eq(rig.quorum_submits_count, 2); /* The Namespace came first. */
+    post(owner, EVERYWHERE, BINDING("view", ROBOT), 201);
+    patch(owner, DEFAULT, LEVEL("'privileged'"), 200);
+    ck_assert_uint_eq(rig.quorum_submits_count, 4);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/trust");
@@ -515,6 +579,9 @@ int main(void)
     tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
     tcase_add_test(tcase, a_grant_allows_exactly_what_it_names);
     tcase_add_test(tcase, a_tenant_can_neither_grant_nor_borrow);
+    tcase_add_loop_test(tcase, aggregation_is_checked_like_a_wider_role, 0, 2);
+    tcase_add_test(tcase, a_tenant_gets_no_port_that_the_node_keeps);
+    tcase_add_test(tcase, trust_and_new_privileges_ask_the_voters);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
