@@ -4,7 +4,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <string.h>
+
+#include "base/text.h"
 
 static inline bool is_digit(char c)
 {
@@ -28,20 +29,6 @@ static inline void hex_encode(const uint8_t *data, size_t size_bytes, char *ret_
         *ret_string++ = "0123456789abcdef"[data[i] & 15];
     }
     *ret_string = '\0';
-}
-
-static inline bool string_has_prefix(const char *string, const char *prefix)
-{
-    return strncmp(string, prefix, strlen(prefix)) == 0;
-}
-
-/* Returns true if the NULL-terminated `list` contains `string`. */
-static inline bool string_in_list(const char *string, const char *const *list)
-{
-    for (; *list != NULL; list++)
-        if (strcmp(string, *list) == 0)
-            return true;
-    return false;
 }
 
 #endif
