@@ -71,6 +71,7 @@ if not client_only
   bzip2_dep = cc.find_library('bz2', static: static_exe, has_headers: 'bzlib.h')
 endif
 
+root_inc = include_directories('.') # For private headers. scripts/checks/layers keeps other modules from including them.
 shoal_inc = include_directories('include')
 
 # A module can depend only on modules that are listed before it. See src/README.md.

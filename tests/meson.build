@@ -9,8 +9,8 @@ add_test_setup('all', env: test_env, timeout_multiplier: 3)
 quick_build_dep = declare_dependency(compile_args: ['-O0', '-U_FORTIFY_SOURCE', '-Wno-string-concatenation'],
   link_args: cc.get_supported_link_arguments('-fuse-ld=mold'))
 check_dep = declare_dependency(dependencies: [dependency('check'), quick_build_dep], link_args: '-Wl,--wrap=_mark_point',
-  include_directories: include_directories('lib'),
-  link_with: static_library('test_support', 'lib/mark_point.c', 'lib/privileges.c', c_args: gnu_source))
+  include_directories: [include_directories('lib'), base_inc],
+  link_with: static_library('test_support', 'lib/mark_point.c', 'lib/privileges.c', include_directories: base_inc, c_args: gnu_source))
 worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
   link_args: '-Wl,--wrap=worker_start,--wrap=worker_stop')
 

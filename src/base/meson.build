@@ -1,4 +1,4 @@
-base_inc = include_directories('include')
+base_inc = [include_directories('include'), root_inc]
 base_lib = static_library('base', files(
     'address.c',
     'address_scope.c',

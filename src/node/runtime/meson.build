@@ -1,7 +1,7 @@
 runtime_inc = include_directories('include')
 
 # The pause program is built without libc or sanitizers, and is embedded as an array of a few hundred bytes.
-pause_exe = executable('pause', 'child/pause.c',
+pause_exe = executable('pause', 'child/pause.c', include_directories: root_inc,
   c_args: (get_option('fuzz') ? ['-fno-sanitize=fuzzer-no-link'] : []) + ['-Os', '-ffreestanding', '-fno-stack-protector', '-fno-asynchronous-unwind-tables', '-fno-pic'],
   link_args: ['-nostdlib', '-static', '-no-pie', '-s', '-Wl,--build-id=none', '-Wl,-z,norelro', '-Wl,-z,noexecstack',
               '-Wl,-z,noseparate-code'],
