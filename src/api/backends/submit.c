@@ -6,7 +6,7 @@
 
 #include "auth/authorize.h"
 #include "base/bytes.h"
-#include "base/conflict.h"
+#include "base/error.h"
 #include "base/memory.h"
 #include "cache.h"
 #include "changes/changes.h"

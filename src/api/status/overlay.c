@@ -1,7 +1,7 @@
 /* Combines the stored status with the computed one, and separates them again for a write. */
 #include <stdlib.h>
 
-#include "base/conflict.h"
+#include "base/error.h"
 #include "base/json_foreach.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"

@@ -4,7 +4,7 @@
 
 #include "admission/admit.h"
 #include "base/bytes.h"
-#include "base/conflict.h"
+#include "base/error.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "managers.h"

@@ -10,6 +10,11 @@
 
 #define ERROR_MESSAGE_BYTES_MAX 1024
 
+/* The message for a write with an outdated resourceVersion. Kubernetes clients match on this text.
+ */
+#define CONFLICT_MESSAGE                                                                           \
+    "the object has been modified; please apply your changes to the latest version and try again"
+
 enum error_code {
     ERROR_NONE = 0,
     ERROR_INVALID, /* Invalid user input; the message describes what is expected. */

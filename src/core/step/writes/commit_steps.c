@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/conflict.h"
+#include "base/error.h"
 #include "base/minmax.h"
 #include "commits.h"
 #include "shoal/majority.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/conflict.h"
+#include "base/error.h"
 #include "base/memory.h"
 #include "commits.h"
 #include "core_internal.h"

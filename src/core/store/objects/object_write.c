@@ -7,7 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/conflict.h"
+#include "base/error.h"
 #include "base/minmax.h"
 #include "serials.h"
 #include "store/proposals.h"
