@@ -1,4 +1,4 @@
-/* Serves PriorityClasses: the two built-in ones and those that users create. */
+/* Serves PriorityClasses: the built-in ones and those that users create. */
 #include <stdio.h>
 
 #include "kinds.h"

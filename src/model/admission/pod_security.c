@@ -496,7 +496,7 @@ enum model_excess model_excess_of(struct bytes canonical, const struct model_gra
                    "its pods have an %s volume, which the node mounts as root (claim "
                    "a PersistentVolume that an administrator created instead)",
                    remote->name);
-    else if (priority != NULL &&
+    else if (priority != NULL && string_has_prefix(priority, "system-") &&
              model_priority_builtin_find(priority) < MODEL_PRIORITY_BUILTINS_COUNT)
         buf_printf(reason, "the PriorityClass %s is reserved for the system (use another class)",
                    priority);

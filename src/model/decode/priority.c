@@ -6,8 +6,9 @@
 #include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
 
-/* The Kubernetes built-in classes, which common cluster add-ons use. */
+/* The system classes are those of Kubernetes, which common cluster add-ons use. */
 const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT] = {
+    {"shoal-preemptible", -1000, "Used for Jobs that run on capacity that no other pod needs."},
     {"system-cluster-critical", 2000000000,
      "Used for system critical pods that must run in the cluster, but can be moved to another node "
      "if necessary."},

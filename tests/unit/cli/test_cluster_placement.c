@@ -128,6 +128,16 @@ START_TEST(an_important_pod_takes_the_place_of_another)
 }
 END_TEST
 
+START_TEST(any_pod_takes_the_place_of_a_preemptible_one)
+{
+    APPLY(1, WORKLOAD(.replicas = 5, .cpu = "5", .pod = "priorityClassName: shoal-preemptible,"));
+    SHOAL(1, "rollout status deployment/web");
+    APPLY(3, WORKLOAD(.name = "plain", .replicas = 2, .cpu = "5"));
+    cluster_run(15000);
+    ck_assert_int_eq(ready_pods(2, "plain", 0), 2);
+}
+END_TEST
+
 static const char *dry_run(int node, const char *manifest)
 {
     return shoal_exits(0, node, manifest, "apply --dry-run -f -");
@@ -183,6 +193,7 @@ int main(void)
     tcase_add_test(tcase, pods_that_must_be_apart_wait_with_the_reason);
     tcase_add_test(tcase, a_pod_that_fits_nowhere_says_why);
     tcase_add_test(tcase, an_important_pod_takes_the_place_of_another);
+    tcase_add_test(tcase, any_pod_takes_the_place_of_a_preemptible_one);
     tcase_add_test(tcase, a_plan_says_what_apply_then_does);
     tcase_add_test(tcase, a_rollout_with_host_ports_and_its_repair_wait_for_nothing);
     return cluster_main("cli/cluster_placement", tcase);

@@ -18,7 +18,7 @@ struct model_priority_builtin {
     int32_t value;
     const char *description;
 };
-#define MODEL_PRIORITY_BUILTINS_COUNT 2
+#define MODEL_PRIORITY_BUILTINS_COUNT 3
 extern const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT];
 /* Returns the index of a built-in class, or MODEL_PRIORITY_BUILTINS_COUNT if there is none. */
 size_t model_priority_builtin_find(const char *name);
