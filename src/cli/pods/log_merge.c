@@ -32,6 +32,7 @@ struct source {
     /* After a reconnect, lines up to this timestamp were already printed. */
     char skip[STAMP_CHARS + 1];
     bool is_paused, is_broken;
+    bool is_skipping; /* The current line was already printed. */
 };
 
 TAILQ_HEAD(sources, source);
@@ -41,8 +42,9 @@ struct log_merge {
     struct client *client;
     struct log_merge_options options;
     struct sources sources;
-    struct sources queued; /* Archived logs that have not been opened. */
-    size_t archives_count; /* Archived logs in `sources`. */
+    struct sources queued;           /* Archived logs that have not been opened. */
+    size_t archives_count;           /* Archived logs in `sources`. */
+    const struct source *unfinished; /* The output ends within a line of this log. */
     bool has_responded;
     unsigned count;
     uv_timer_t timer;
@@ -61,14 +63,15 @@ static bool has_stamp(const char *line, size_t size_bytes)
            line[STAMP_CHARS - 1] == 'Z' && line[STAMP_CHARS] == ' ';
 }
 
-/* Gets the next complete line, or the remainder of a closed stream. Returns false if there is
- * none. */
+/* Gets the next complete line. An incomplete one counts if its stream has closed, if it fills the
+ * buffer, or if it is a progress bar. Returns false if there is none. */
 static bool next_line(const struct source *source, struct bytes *ret_line)
 {
     const char *text = buf_text(&source->text) + source->at;
     size_t left = source->text.size_bytes - source->at;
     const char *end = left > 0 ? memchr(text, '\n', left) : NULL;
-    if (end == NULL && (left == 0 || source->stream != NULL))
+    if (left == 0 || (end == NULL && source->stream != NULL && left < QUEUED_BYTES_MAX &&
+                      memchr(text, '\r', left - 1) == NULL))
         return false;
     *ret_line =
         (struct bytes){(const uint8_t *)text, end != NULL ? (size_t)(end - text) + 1 : left};
@@ -87,33 +90,44 @@ static void set_paused(struct source *source, bool paused)
 static void consume(struct source *source, size_t size_bytes)
 {
     source->at += size_bytes;
+    set_paused(source, source->text.size_bytes - source->at >= QUEUED_BYTES_MAX);
     if (source->at < source->text.size_bytes && source->at < QUEUED_BYTES_MAX)
         return;
     buf_consume(&source->text, source->at);
     source->ready_at -= source->ready_at < source->at ? source->ready_at : source->at;
     source->at = 0;
-    set_paused(source, source->text.size_bytes >= QUEUED_BYTES_MAX);
+}
+
+static void finish_line(struct log_merge *merge)
+{
+    if (merge->unfinished != NULL)
+        (void)fputc('\n', merge->cli->io.out);
+    merge->unfinished = NULL;
 }
 
 static void write_line(struct source *source, struct bytes line)
 {
-    const struct log_merge *merge = source->merge;
+    struct log_merge *merge = source->merge;
     const struct cli_io *io = &merge->cli->io;
     const char *text = (const char *)line.data;
     bool is_stamped = has_stamp(text, line.size_bytes);
-    if (is_stamped)
+    if (is_stamped) {
         memcpy(source->last, text, STAMP_CHARS);
-    if (is_stamped && source->skip[0] != '\0' && memcmp(text, source->skip, STAMP_CHARS) <= 0)
+        source->is_skipping = memcmp(text, source->skip, STAMP_CHARS) <= 0;
+    }
+    if (source->is_skipping)
         return;
+    if (is_stamped || merge->unfinished != source)
+        finish_line(merge);
+    const bool has_prefix = merge->options.prefix && merge->unfinished == NULL;
     size_t from = is_stamped && !merge->options.timestamps ? STAMP_CHARS + 1 : 0;
-    if (merge->options.prefix && io->color)
+    if (has_prefix && io->color)
         (void)fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLORS_COUNT,
                       source->pod, source->container);
-    else if (merge->options.prefix)
+    else if (has_prefix)
         (void)fprintf(io->out, "[pod/%s/%s] ", source->pod, source->container);
     (void)fwrite(text + from, 1, line.size_bytes - from, io->out);
-    if (text[line.size_bytes - 1] != '\n')
-        (void)fputc('\n', io->out);
+    merge->unfinished = text[line.size_bytes - 1] != '\n' ? source : NULL;
 }
 
 /* Returns the source with the oldest line. `*ret_waits` is set if an open stream has no line
@@ -168,6 +182,8 @@ static void write_lines(struct log_merge *merge)
         write_line(source, line);
         consume(source, line.size_bytes);
     }
+    if (merge->unfinished != NULL && merge->unfinished->stream == NULL)
+        finish_line(merge);
     (void)fflush(merge->cli->io.out);
 }
 
@@ -369,6 +385,7 @@ void log_merge_free(struct log_merge *merge)
     struct source *source = NULL;
     if (merge == NULL)
         return;
+    finish_line(merge);
     while ((source = TAILQ_FIRST(&merge->sources)) != NULL)
         source_free(&merge->sources, source);
     while ((source = TAILQ_FIRST(&merge->queued)) != NULL)
