@@ -82,13 +82,16 @@ case_one_command_trains_on_two_nodes() {
 
     expect_fail 7 _short run --nodes 2 --no-upload --image "$image" -- \
         sh -c '[ $RANK = 0 ] || { echo broken; exit 7; }; trap "exit 1" TERM; sleep 999 & wait'
-    expect_match "the output" broken "$output"
+    expect_match "the output" "broken.*exit code 7" "$output"
 
-    _short run --name again --no-upload --image "$image" -- \
+    expect_equal "the size of a long line and a progress bar" 6000002 "$(_short run --no-upload --image "$image" -- \
+        sh -c 'for end in x "\r"; do yes | head -c 3000000 | tr "\n" $end; echo; done' | wc -c)"
+
+    _short run --name again --gpus 2 --nodes 2 --priority-class shoal-preemptible --no-upload --image "$image" -- \
         sh -c 'mkdir /results/saved || exit 3; trap "exit 1" TERM; echo saved; sleep 999 & wait' >"$log" 2>&1 &
     client=$!
-    expect_soon 40 "the first attempt runs" grep -qx saved "$log"
-    _short delete pod -l job-name=again
+    expect_soon 40 "the first attempt runs" eval '[[ $(grep -c " saved$" "$log") == 2 ]]'
+    _short run --gpus 1 "$image" true
     wait "$client" || status=$?
     expect_equal "the exit code of the second attempt" 3 "$status"
     expect_fail 125 _short run --no-upload --image 127.0.0.1:1/missing:1

@@ -10,6 +10,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
+#include "base/minmax.h"
 #include "client/resource.h"
 #include "images/upload.h"
 #include "model/admission/pod_security.h"
@@ -23,6 +24,8 @@
 #define JOB_POLL_MS   250
 #define JOB_NODES_MAX 64    /* Each needs a connection for its log. */
 #define LAST_LINES_MS 30000 /* The log of a lost node may never end. */
+#define RECONNECT_MS  60000 /* Long enough for an agent to restart. */
+#define RESULT_MS     4000  /* From the end of the logs to the Job's condition. */
 #define WORKSPACE     "/workspace"
 #define RESULTS       "/results"
 /* A Job names the digest. The image is collected when neither the tag nor a Job refers to it. */
@@ -182,8 +185,17 @@ static int post_manifest(const struct job_run *job, json_t *manifest, const char
         model_kind_find_api(field_text(manifest, "apiVersion"), field_text(manifest, "kind")),
         job->namespace_name, NULL, &path);
     buf_append_text(&path, query);
-    return client_call_json(job->client, "POST", buf_text(&path), json_incref(manifest), NULL,
-                            error);
+    const struct client_request request = {.method = "POST",
+                                           .path = buf_text(&path),
+                                           .content_type = "application/json",
+                                           .json = manifest};
+    struct client_response response;
+    if (client_fetch(job->client, &request, &response, error) < 0)
+        return -1;
+    for (size_t i = 0; i < response.warnings_count && query[0] == '\0'; i++)
+        output_warning(job->cli, response.warnings[i]);
+    client_response_fini(&response);
+    return 0;
 }
 
 /* Nothing is sent or created for a Job that would be rejected. */
@@ -318,8 +330,11 @@ static int report_failure(const struct job_run *job, const json_t *live)
                               ? job->failure
                               : field_find(field_at(live, "status.conditions"), "type", "Failed");
     const int64_t code = field_number(cause, "exitCode", 0);
-    output_plain(&text,
-                 field_text(cause, field_text(cause, "message")[0] != '\0' ? "message" : "reason"));
+    if (strcmp(field_text(cause, "reason"), "Error") == 0) /* Its message repeats the log. */
+        buf_printf(&text, "exit code %lld", (long long)code);
+    else
+        output_plain(&text, field_text(cause, field_text(cause, "message")[0] != '\0' ? "message"
+                                                                                      : "reason"));
     (void)fprintf(job->cli->io.err, "shoal: Job %s failed: %s\n", buf_text(&job->name),
                   buf_text(&text));
     return code > 0 && code <= UINT8_MAX ? (int)code : RUN_CODE_NOT_RUN;
@@ -328,10 +343,19 @@ static int report_failure(const struct job_run *job, const json_t *live)
 /* Returns the exit code of the Job, or -1. */
 static int await_job(struct job_run *job, struct log_merge *merge, struct error *error)
 {
+    uint64_t give_up_ms = UINT64_MAX, quiet_until_ms = 0;
     while (!client_is_interrupted(job->client)) {
         json_auto_t *live = NULL;
-        if (poll_job(job, merge, &live, error) < 0)
-            return -1;
+        if (poll_job(job, merge, &live, error) < 0) {
+            if (job->cannot_start || error->code == ERROR_DENIED ||
+                error->code == ERROR_NOT_FOUND || client_now_ms(job->client) >= give_up_ms)
+                return -1;
+            give_up_ms = min_u64(give_up_ms, client_now_ms(job->client) + RECONNECT_MS);
+            *error = ERROR_INIT;
+            client_sleep(job->client, JOB_POLL_MS);
+            continue;
+        }
+        give_up_ms = UINT64_MAX;
         const bool has_failed = strcmp(field_condition(live, "Failed"), "True") == 0;
         if (has_failed || strcmp(field_condition(live, "Complete"), "True") == 0) {
             log_merge_run(merge, LAST_LINES_MS);
@@ -339,8 +363,10 @@ static int await_job(struct job_run *job, struct log_merge *merge, struct error 
         }
         if (log_merge_is_live(merge)) {
             log_merge_run(merge, 4 * JOB_POLL_MS);
+            quiet_until_ms = client_now_ms(job->client) + RESULT_MS;
         } else {
-            show_waiting(job);
+            if (client_now_ms(job->client) >= quiet_until_ms)
+                show_waiting(job);
             client_sleep(job->client, JOB_POLL_MS);
         }
     }

@@ -61,6 +61,25 @@ START_TEST(a_job_outlives_an_error_of_the_client)
 }
 END_TEST
 
+START_TEST(the_result_survives_a_restart_of_the_agent)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 201, .body = "{}"},
+        {.status = 200, .body = "{}"},
+        {.status = 201, .headers = "Warning: 299 - \"no such class\"\r\n", .body = "{}"},
+        {.body = "HTTP/1.1 200", .hang_up = true},
+        {.status = 502},
+        {.status = 200,
+         .body = "{\"status\":{\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}"},
+        {.status = 200, .body = "{\"items\":[]}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--no-upload", "--image=i");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.err, "no such class");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/run");
@@ -68,6 +87,7 @@ int main(void)
     tcase_add_test(tcase, a_dry_run_prints_the_objects);
     tcase_add_loop_test(tcase, mistakes_send_nothing, 0, sizeof(mistakes) / sizeof(mistakes[0]));
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
+    tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
