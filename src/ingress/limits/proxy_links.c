@@ -24,6 +24,7 @@
 
 #define LINK_UNSENT_BYTES_MAX ((size_t)32 << 20)
 #define SLOTS_BYTES_MAX       ((size_t)64 << 20)
+#define SERVICE_CHARS_MAX     512
 /* A node has a second process while the first one drains. */
 #define ACCEPTED_PER_PEER 4
 
@@ -43,6 +44,7 @@ struct proxy_link {
     struct proxy_peer *peer; /* NULL if the connection was accepted. */
     struct stream *stream;
     struct buf input;
+    uint8_t greeting[INGRESS_GREETING_BYTES]; /* What admitted an accepted connection. */
     unsigned silent_ticks;
     bool is_up; /* The coordinator has accepted the greeting. */
 };
@@ -167,7 +169,7 @@ static bool link_take(struct proxy_link *link, struct ingress_reader *reader)
     request.age_ms = (uint32_t)ingress_take_number(reader, 4);
     request.service = ingress_take_string(reader);
     request.pods = ingress_take_bytes(reader);
-    if (reader->bad)
+    if (reader->bad || strlen(request.service) > SERVICE_CHARS_MAX)
         return false;
     link->silent_ticks = 0;
     if (link->peer == NULL) {
@@ -238,13 +240,23 @@ static void connect_wanted(struct proxy_links *links)
             peer->link = link_open(links, peer, -1);
 }
 
+static bool is_greeting(const struct proxy_links *links, const uint8_t *greeting)
+{
+    bool is_known = false;
+    for (size_t at = 0; at < links->greetings.size_bytes; at += INGRESS_GREETING_BYTES)
+        is_known |=
+            CRYPTO_memcmp(links->greetings.data + at, greeting, INGRESS_GREETING_BYTES) == 0;
+    return is_known;
+}
+
 static void on_link_tick(uv_timer_t *timer)
 {
     struct proxy_links *links = timer->data;
     struct proxy_link *link, *next;
     RB_FOREACH_SAFE (link, link_tree, &links->all, next) {
         if (++link->silent_ticks > SILENT_TICKS_MAX ||
-            stream_buffered_bytes(link->stream) > LINK_UNSENT_BYTES_MAX)
+            stream_buffered_bytes(link->stream) > LINK_UNSENT_BYTES_MAX ||
+            (link->peer == NULL && !is_greeting(links, link->greeting)))
             link_close(link);
         else if (link->is_up && links->ticks_count % PING_TICKS == 0)
             send_ping(link);
@@ -257,19 +269,17 @@ static void on_link_tick(uv_timer_t *timer)
 
 bool proxy_links_accept(struct proxy_links *links, int fd, struct bytes message)
 {
-    bool is_known = false;
-    if (message.size_bytes != INGRESS_GREETING_BYTES)
+    if (message.size_bytes != INGRESS_GREETING_BYTES || !is_greeting(links, message.data))
         return false;
-    for (size_t at = 0; at < links->greetings.size_bytes; at += INGRESS_GREETING_BYTES)
-        is_known |=
-            CRYPTO_memcmp(links->greetings.data + at, message.data, message.size_bytes) == 0;
-    const int own_fd = is_known && links->accepted_count < links->accepted_max ? dup(fd) : -1;
+    const int own_fd = links->accepted_count < links->accepted_max ? dup(fd) : -1;
     if (own_fd >= 0) {
         (void)setsockopt(own_fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
         links->accepted_count++;
-        send_ping(link_open(links, NULL, own_fd));
+        struct proxy_link *link = link_open(links, NULL, own_fd);
+        memcpy(link->greeting, message.data, sizeof(link->greeting));
+        send_ping(link);
     }
-    return is_known;
+    return true;
 }
 
 /* ---- Peers */

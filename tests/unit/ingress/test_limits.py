@@ -25,16 +25,16 @@ def limit(count, key=WEB):
     return frame(LIMIT, key.encode(), struct.pack(">I", count) if count else b"")
 
 
-def peers(*ports):
-    return frame(PEERS, b"", sized(GREETING) + b"".join(struct.pack(">IHB", 0x7F000001, port, 0) for port in ports))
+def peers(*ports, greetings=GREETING):
+    return frame(PEERS, b"", sized(greetings) + b"".join(struct.pack(">IHB", 0x7F000001, port, 0) for port in ports))
 
 
 def prefixed(data):
     return struct.pack(">H", len(data)) + data
 
 
-def message(kind, number=0, ip="0.0.0.0"):
-    return prefixed(struct.pack(">BQII", kind, number, 0, 0) + text("red/web") + sized(socket.inet_aton(ip)))
+def message(kind, number=0, ip="0.0.0.0", service="red/web"):
+    return prefixed(struct.pack(">BQII", kind, number, 0, 0) + text(service) + sized(socket.inet_aton(ip)))
 
 
 def status(client):
@@ -233,6 +233,47 @@ class Limits(unittest.TestCase):
         self.assertEqual(select.select([forged], [], [], 0)[0], [])
         genuine.sendall(prefixed(b"malformed"))
         self.receive()
+
+    def greet(self):
+        link = self.keep(socket.create_connection(("127.0.0.1", self.edges[0].port), 30))
+        link.sendall(prefixed(GREETING))
+        self.assertEqual(link.recv(4096)[2], PING)
+        return link
+
+    def test_a_name_is_bounded(self):
+        self.feed(*self.table)
+        link = self.greet()
+        link.sendall(message(ADD, service="x" * 513) + message(PING))
+        self.assertEqual(link.recv(4096), b"")
+
+    def test_a_key_rotation_keeps_the_limit_and_locks_out_the_old_key(self):
+        self.feed(*self.table)
+        finish, link, new = self.occupy(0, 1), self.greet(), GREETING[:-1] + b"n"
+        for greetings in GREETING + new, new + GREETING, new:
+            self.feed(peers(*(edge.port for edge in self.edges), greetings=greetings))
+        with self.assertRaises(ConnectionError):
+            for _ in range(50):
+                link.sendall(message(PING))
+                self.expect_no_request()
+        finish()
+
+    def test_the_queue_of_a_canary_falls_back_to_a_sleeping_version(self):
+        canary = "red/next:80"
+        self.feed(*self.table, frame(ON_DEMAND, b"b/red/web", b"1"), self.backend(terminating=[self.pods[0].getsockname()]),
+                  limit(1, canary), self.backend(1, key=canary),
+                  routes("red/c", ("a", "/", False, canary), owner="red", canary=(100, 100, "", "", "")))
+        clients = [self.send(index % 3) for index in range(6)]
+        first = self.receive(pod=1)
+        self.expect_no_request()
+        self.feed(self.backend(key=canary))
+        self.expect_no_request()
+        first.sendall(OK)
+        self.feed(self.backend(2))
+        for _ in clients[1:]:
+            connection = self.receive(pod=2)
+            self.expect_no_request(0.05)
+            connection.sendall(OK)
+        self.assertEqual({status(client) for client in clients}, {200})
 
     def test_a_coordinator_cannot_redirect_a_request(self):
         coordinator = self.keep(listen())
