@@ -1,11 +1,13 @@
 /* Fuzzes the whole ingress proxy on loopback sockets, with HTTP/1 and HTTP/2 on both sides,
- * passwords and auth subrequests. Checks that a closed route gets no request, that pods get
- * well-formed ones, and that no client outlives its connection. FUZZ_VERBOSE=1 prints what the
- * proxy sends.
+ * passwords, auth subrequests and request queues. Checks that a closed route gets no request, that
+ * pods get well-formed ones, and that no client outlives its connection. FUZZ_VERBOSE=1 prints what
+ * the proxy sends.
  *
  * The input is a list of steps. Each starts with "~" and a letter: "a" and "b" are clients, and "c"
  * to "h" are the proxy's connections to pods, in the order of their creation. A lowercase letter
- * sends the rest of the step, and an uppercase one closes the connection. */
+ * sends the rest of the step, and an uppercase one closes the connection. The connection to the
+ * coordinator of "/limited" gets a letter too, and so does one from another proxy, which "~+"
+ * opens. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +15,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "http/http.h"
 #include "http/password_worker.h"
 #include "http1/head.h"
@@ -23,11 +27,14 @@
 #define ENDS_COUNT     8
 #define STEPS_MAX      32
 #define TURNS_PER_STEP 6
+#define ID_AT          3 /* See proto/request-queues.md. */
+#define ID_END         (ID_AT + 8)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
-enum server { PROXY, POD, H2_POD, CLOSED_POD, SERVERS_COUNT };
-static const char *const backends[] = {"none", "pod", "h2", "closed"};
+enum server { PROXY, POD, H2_POD, CLOSED_POD, LIMITED_POD, COORDINATOR, SERVERS_COUNT };
+static const char *const backends[] = {"none", "pod", "h2", "closed", "limited"};
+static const uint8_t greeting[INGRESS_GREETING_BYTES];
 
 static const struct fuzzed_route {
     const char *path, *replacement;
@@ -37,7 +44,7 @@ static const struct fuzzed_route {
     {"/", "", POD, false, false},           {"/h2", "", H2_POD, false, false},
     {"/strip", "/new/", POD, false, false}, {"/password", "", POD, true, false},
     {"/auth", "", POD, false, true},        {"/closed", "", CLOSED_POD, false, false},
-    {"/none", "", PROXY, false, false},
+    {"/none", "", PROXY, false, false},     {"/limited", "", LIMITED_POD, false, false},
 };
 
 static uv_loop_t loop;
@@ -48,7 +55,8 @@ static struct {
 } servers[SERVERS_COUNT];
 static struct end {
     int fd;
-    bool expects_head;
+    bool expects_head, is_coordinator;
+    uint64_t last_id; /* Of the requests that the coordinator got. */
 } ends[ENDS_COUNT];
 static size_t ends_count;
 
@@ -90,7 +98,7 @@ static void add_route(const struct fuzzed_route *route)
 /* Removes the pods first, so that the proxy forgets their failures. */
 static void reset_backends(void)
 {
-    for (size_t i = POD; i < SERVERS_COUNT; i++) {
+    for (size_t i = POD; i < COORDINATOR; i++) {
         buf_auto_t value = BUF_INIT;
         ASSERT(http_set_backend(http, bytes_of_string(backends[i]), bytes_of_string("")));
         ingress_put_u32(&value, INADDR_LOOPBACK);
@@ -99,6 +107,23 @@ static void reset_backends(void)
         ASSERT(http_set_backend(http, bytes_of_string(backends[i]), bytes_of_buf(&value)));
     }
     http_commit(http);
+}
+
+static void reset_peers(void)
+{
+    buf_auto_t value = BUF_INIT;
+    ingress_put_bytes(&value, (struct bytes){greeting, sizeof(greeting)});
+    ASSERT(http_set_peers(http, bytes_of_string(""), bytes_of_buf(&value)));
+    ingress_put_u32(&value, INADDR_LOOPBACK);
+    ingress_put_u16(&value, ntohs(servers[COORDINATOR].address.sin_port));
+    ingress_put_u8(&value, 0);
+    ASSERT(http_set_peers(http, bytes_of_string(""), bytes_of_buf(&value)));
+}
+
+static void set_limit(uint8_t count)
+{
+    const uint8_t value[4] = {[3] = count};
+    ASSERT(http_set_limit(http, bytes_of_string(backends[LIMITED_POD]), (struct bytes){value, 4}));
 }
 
 static void start_proxy(void)
@@ -121,12 +146,13 @@ static void start_proxy(void)
 }
 
 /* Closing resets the connection, so that no port stays in TIME_WAIT. */
-static void add_end(int fd, bool expects_head)
+static void add_end(int fd, enum server server)
 {
     (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     if (ends_count < ENDS_COUNT)
-        ends[ends_count++] = (struct end){fd, expects_head};
+        ends[ends_count++] =
+            (struct end){fd, server == POD || server == LIMITED_POD, server == COORDINATOR, 0};
     else
         (void)close(fd);
 }
@@ -146,6 +172,9 @@ static void read_end(struct end *end)
                HTTP1_REJECTED ||
            status == 431);
     end->expects_head = false;
+    for (size_t at = 0; end->is_coordinator && at + ID_END <= (size_t)count;
+         at += 2 + load_be(data + at, 2))
+        end->last_id = max_u64(end->last_id, load_be(data + at + ID_AT, 8));
 }
 
 static void settle(void)
@@ -155,11 +184,30 @@ static void settle(void)
     for (size_t i = POD; i < SERVERS_COUNT; i++) {
         for (int fd; (fd = accept(servers[i].fd, NULL, NULL)) >= 0;) {
             ASSERT(i != CLOSED_POD);
-            add_end(fd, i == POD);
+            add_end(fd, (enum server)i);
         }
     }
     for (size_t i = 0; i < ends_count; i++)
         read_end(&ends[i]);
+}
+
+static void connect_peer(void)
+{
+    int fds[2];
+    ASSERT(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds) == 0);
+    ASSERT(http_accept_peer(http, fds[0], (struct bytes){greeting, sizeof(greeting)}));
+    (void)close(fds[0]);
+    add_end(fds[1], PROXY);
+}
+
+/* IDs grow from one input to the next, so the coordinator's count back from the last one. */
+static void send_step(const struct end *end, const uint8_t *data, size_t size_bytes)
+{
+    buf_auto_t out = BUF_INIT;
+    buf_append(&out, data, size_bytes);
+    if (end->is_coordinator && size_bytes >= ID_END)
+        store_be(out.data + ID_AT, end->last_id - load_be(data + ID_AT, 8), 8);
+    (void)send(end->fd, out.data, size_bytes, MSG_DONTWAIT);
 }
 
 static void take_step(uint8_t letter, const uint8_t *data, size_t size_bytes)
@@ -168,7 +216,7 @@ static void take_step(uint8_t letter, const uint8_t *data, size_t size_bytes)
     if (end >= ends + ends_count || end->fd < 0)
         return;
     if (letter >= 'a') {
-        (void)send(end->fd, data, size_bytes, MSG_DONTWAIT);
+        send_step(end, data, size_bytes);
     } else {
         (void)shutdown(end->fd, SHUT_WR);
         settle();
@@ -183,18 +231,24 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     if (http == NULL)
         start_proxy();
     reset_backends();
+    reset_peers();
+    set_limit(1);
     while (ends_count < CLIENTS_COUNT) {
         const int fd = socket(AF_INET, SOCK_STREAM, 0);
         ASSERT(fd >= 0 && connect(fd, (struct sockaddr *)&servers[PROXY].address,
                                   sizeof(servers[PROXY].address)) == 0);
-        add_end(fd, false);
+        add_end(fd, PROXY);
     }
     for (size_t at = 0, count = 0; at + 2 <= size_bytes && count < STEPS_MAX; count++) {
         const uint8_t *next = memchr(data + at + 2, '~', size_bytes - at - 2);
         const size_t end = next != NULL ? (size_t)(next - data) : size_bytes;
-        take_step(data[at + 1], data + at + 2, end - at - 2);
+        if (data[at + 1] == '+')
+            connect_peer();
+        else
+            take_step(data[at + 1], data + at + 2, end - at - 2);
         at = end;
     }
+    set_limit(0);
     /* A client that the proxy never frees shows as a timeout. */
     while (ends_count > 0 || http_clients_count(http) > 0) {
         for (; ends_count > 0; ends_count--)
