@@ -1,5 +1,7 @@
 # shellcheck shell=bash
 # A limit on concurrent requests, from the annotation to the connections between the nodes' proxies.
+# shellcheck disable=SC2119 # The Gateway needs no further definitions.
+source "$SHOAL_ROOT/tests/lib/gateway.sh"
 
 # Two pods that respond with "overlap" to a request that arrives during another.
 single_request_server() {
@@ -38,6 +40,13 @@ spec: {defaultBackend: {service: {name: single, port: {name: http}}}}
 YAML
 }
 
+single_request_gateway() {
+    printf -- '---\n{apiVersion: gateway.networking.k8s.io/v1, kind: %s, metadata: {name: single}, spec: {%s}}\n' \
+        GatewayClass 'controllerName: shoal.dev/gateway' \
+        Gateway 'gatewayClassName: single, listeners: [{name: http, port: 80, protocol: HTTP}]' \
+        HTTPRoute 'parentRefs: [{name: single}], rules: [{backendRefs: [{name: single, port: 80}]}]'
+}
+
 # _burst_gives TEXT: sends four requests to each node at once, and compares the distinct responses.
 _burst_gives() {
     local name
@@ -55,6 +64,14 @@ case_a_request_limit_holds_across_nodes() {
     machine_exec m1 shoal annotate service/single shoal.dev/max-concurrent-requests=1
     expect_soon 30 "the limit applies" _burst_gives alone
     _burst_gives alone || fail "requests overlapped or failed"
-    single_request_server | machine_exec m1 shoal delete -f -
+
+    machine_exec m1 shoal delete ingress single
+    gateway_definitions | machine_exec m1 shoal apply -f -
+    single_request_gateway | machine_exec m1 shoal apply -f -
+    await_replication
+    expect_soon 30 "the limit applies to a Gateway" _burst_gives alone
+    _burst_gives alone || fail "requests through the Gateway overlapped or failed"
+    gateway_definitions | machine_exec m1 shoal delete -f -
+    single_request_server | machine_exec m1 shoal delete --ignore-not-found -f -
     then_clean
 }
