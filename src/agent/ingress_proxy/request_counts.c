@@ -13,7 +13,7 @@ struct entry {
     RB_ENTRY(entry) node;
     uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
     uint64_t admitted_count, open_ms;
-    uint32_t open_count, waiting_count;
+    uint32_t open_count, waiting_count, queued_count;
     /* If true, the next three fields hold the totals at the start of the period. */
     bool is_seen;
     uint64_t seen_count, seen_admitted_count, seen_open_ms;
@@ -142,6 +142,7 @@ static bool apply_frame(struct request_counts *counts, const struct ingress_fram
     entry->open_ms = ingress_take_number(&reader, 8);
     entry->open_count = (uint32_t)ingress_take_number(&reader, 4);
     entry->waiting_count = (uint32_t)ingress_take_number(&reader, 4);
+    entry->queued_count = reader.at < reader.end ? (uint32_t)ingress_take_number(&reader, 4) : 0;
     if (!entry->is_seen)
         start_period(entry);
     entry->is_urgent =
@@ -178,6 +179,8 @@ void request_counts_each(const struct request_counts *counts, api_requests_visit
             .by_duration = entry->buckets,
             .durations_ms = ingress_buckets_ms,
             .duration_ms = entry->duration_ms,
+            .open_count = entry->open_count,
+            .waiting_count = entry->waiting_count + entry->queued_count,
         };
         visit(user, &requests);
     }

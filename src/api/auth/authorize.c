@@ -86,6 +86,10 @@ static struct access_attrs required_attrs(const struct api_request *request)
     } else if (request->rule == RULE_QUERY_PVC) {
         attrs.resource = "persistentvolumeclaims";
         attrs.name = query_or_empty(request, "name");
+    } else if (request->rule == RULE_QUERY_INGRESSES) {
+        attrs.verb = "list";
+        attrs.group = "networking.k8s.io";
+        attrs.resource = "ingresses";
     } else if (request->rule == RULE_QUERY_HISTORY) { /* As for the current values. */
         const bool is_usage = strcmp(request->name, "usage") == 0;
         attrs.verb = "list";

@@ -1,7 +1,9 @@
-/* /shoal/v1/requests: Ingress request statistics of each node since its agent started.
+/* /shoal/v1/requests[?namespace=NAME]: the request statistics of each node's ingress proxy.
  * /shoal/v1/requests/here returns those of one node. */
 #include "api/host/ingress.h"
+#include "base/ascii.h"
 #include "metrics.h"
+#include "model/encoding/json_field.h"
 #include "peers/gather.h"
 
 /* ---- This node */
@@ -11,12 +13,18 @@ static void add_route(void *user, const struct api_requests *requests)
     uint64_t count = 0;
     for (size_t i = 0; i < 6; i++)
         count += requests->by_code[i];
+    json_t *buckets = json_array();
+    for (size_t i = 0; i < API_DURATIONS_COUNT; i++)
+        (void)json_array_append_new(buckets,
+                                    json_pack("[I, I]", (json_int_t)requests->durations_ms[i],
+                                              (json_int_t)requests->by_duration[i]));
     (void)json_array_append_new(
-        user, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I}", "ingress", requests->ingress, "host",
-                        requests->host, "path", requests->path, "service", requests->service,
-                        "count", (json_int_t)count, "failed",
+        user, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "ingress",
+                        requests->ingress, "host", requests->host, "path", requests->path,
+                        "service", requests->service, "count", (json_int_t)count, "failed",
                         (json_int_t)(requests->by_code[0] + requests->by_code[5]), "durationMs",
-                        (json_int_t)requests->duration_ms));
+                        (json_int_t)requests->duration_ms, "open", (json_int_t)requests->open_count,
+                        "waiting", (json_int_t)requests->waiting_count, "buckets", buckets));
 }
 
 static json_t *local_requests(const struct api_host *host)
@@ -33,9 +41,32 @@ void requests_local(struct api_request *request)
 
 /* ---- All nodes */
 
+static void keep_routes_of(const char *namespace_name, json_t *routes)
+{
+    buf_auto_t prefix = BUF_INIT;
+    buf_printf(&prefix, "%s/", namespace_name);
+    for (size_t i = json_array_size(routes); i-- > 0;)
+        if (!string_has_prefix(field_text(json_array_get(routes, i), "ingress"), buf_text(&prefix)))
+            (void)json_array_remove(routes, i);
+}
+
+static bool count_serving_node(void *count, const struct core_member *member)
+{
+    *(int *)count += member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
+    return true;
+}
+
 static void finish(void *state, struct api_request *request)
 {
-    respond_json(request, 200, json_pack("{s:s, s:O}", "kind", "RequestsList", "items", state));
+    const char *namespace_name = request_query(request, "namespace");
+    const bool is_filtered = namespace_name != NULL && namespace_name[0] != '\0';
+    int nodes_count = 0;
+    for (size_t i = 0; is_filtered && i < json_array_size(state); i++)
+        keep_routes_of(namespace_name, json_object_get(json_array_get(state, i), "routes"));
+    core_each_member(request->api->host.core, count_serving_node, &nodes_count);
+    respond_json(
+        request, 200,
+        json_pack("{s:s, s:i, s:O}", "kind", "RequestsList", "nodes", nodes_count, "items", state));
 }
 
 void requests_list(struct api_request *request)

@@ -87,8 +87,9 @@ struct target {
     uint64_t admitted_count, open_count, open_ms, open_changed_ms;
     bool is_on_demand;
     struct hold_queue held;
-    bool reported; /* The current counters have been sent to the agent. */
-    char key[];    /* "INGRESS HOST PATH BACKEND", or "" if it belongs to no route. */
+    uint32_t queued_count; /* Requests that wait because of a concurrency limit. */
+    bool reported;         /* The current counters have been sent to the agent. */
+    char key[];            /* "INGRESS HOST PATH BACKEND", or "" if it belongs to no route. */
 };
 RB_HEAD(targets, target);
 RB_HEAD(challenges, challenge);

@@ -79,6 +79,7 @@ static void put_counts(const struct http *http, struct target *target, struct bu
     ingress_put_u64(&value, target->open_ms);
     ingress_put_u32(&value, (uint32_t)target->open_count);
     ingress_put_u32(&value, target->held.waiting_count);
+    ingress_put_u32(&value, target->queued_count);
     ingress_put_frame(frames, INGRESS_COUNTS, bytes_of_string(target->key),
                       (struct bytes){value.data, value.size_bytes});
 }

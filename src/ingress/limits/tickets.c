@@ -155,6 +155,7 @@ static void add_waiting(struct pod_limit *limit, struct ticket *ticket)
     else
         TAILQ_INSERT_HEAD(&limit->waiting, ticket, entry);
     limit->waiting_count++;
+    ticket->client->version->queued_count++;
 }
 
 bool ticket_begin(struct downstream *client)
@@ -185,6 +186,7 @@ static void stop_waiting(struct ticket *ticket)
     struct downstream *client = ticket->client;
     TAILQ_REMOVE(&ticket->limit->waiting, ticket, entry);
     ticket->limit->waiting_count--;
+    client->version->queued_count--;
     if (ticket->is_counted)
         holding_unreserve(client->http, client->target);
     client->held_ms = uv_now(client->http->loop) - client->started_ms;

@@ -361,6 +361,8 @@ static void requests_each(void *context, api_requests_visit visit, void *user)
                                        .by_code = by_code,
                                        .by_duration = by_duration,
                                        .durations_ms = durations_ms,
+                                       .open_count = 3,
+                                       .waiting_count = 2,
                                        .duration_ms = 1234});
 }
 

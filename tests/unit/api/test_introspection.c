@@ -313,13 +313,22 @@ START_TEST(requests_are_reported_per_node)
     struct response response;
     EXPECT(&rig, "GET", "/shoal/v1/requests", NULL, 200, &response);
     const json_t *items = json_object_get(response.json, "items");
-    json_t *wanted =
-        json_pack("{s:s, s:[{s:s, s:s, s:s, s:s, s:i, s:i, s:i}]}", "node", "n1", "routes",
-                  "ingress", "shop/web", "host", "shop.example", "path", "/", "service",
-                  "shop/front", "count", 8, "failed", 0, "durationMs", 1234);
+    json_t *wanted = json_pack(
+        "{s:s, s:[{s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:i, s:i, s:O}]}", "node", "n1", "routes",
+        "ingress", "shop/web", "host", "shop.example", "path", "/", "service", "shop/front",
+        "count", 8, "failed", 0, "durationMs", 1234, "open", 3, "waiting", 2, "buckets",
+        json_object_get(json_array_get(json_object_get(json_array_get(items, 0), "routes"), 0),
+                        "buckets"));
+    ck_assert_ptr_nonnull(strstr(response.text, "[[5,5],[10,2],[1000,1],"));
     ck_assert_uint_eq(json_array_size(items), 1);
     ck_assert_msg(json_equal(json_array_get(items, 0), wanted), "%s", response.text);
     json_decref(wanted);
+    response_free(&response);
+    EXPECT(&rig, "GET", "/shoal/v1/requests?namespace=shop", NULL, 200, &response);
+    ck_assert_ptr_nonnull(strstr(response.text, "shop/web"));
+    response_free(&response);
+    EXPECT(&rig, "GET", "/shoal/v1/requests?namespace=s", NULL, 200, &response);
+    ck_assert_ptr_null(strstr(response.text, "shop"));
     response_free(&response);
 }
 END_TEST

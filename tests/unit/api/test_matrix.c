@@ -149,7 +149,7 @@ static const struct {
     {"GET /shoal/v1/queue", AUTHENTICATED},
     {"GET /shoal/v1/quarantines", CLUSTER},
     {"DELETE /shoal/v1/quarantines/{name}", OWNER},
-    {"GET /shoal/v1/requests", CLUSTER},
+    {"GET /shoal/v1/requests", CLUSTER}, /* Without a namespace parameter. */
     {"GET /shoal/v1/requests/here", CLUSTER "p"},
     {"POST /shoal/v1/roster/reset", OWNER},
     {"GET /shoal/v1/servers", "vea" CLUSTER},

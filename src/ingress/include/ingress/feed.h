@@ -54,8 +54,9 @@ enum ingress_frame_kind {
     /* From the proxy to the agent: requests since the proxy started. Key: "ROUTES HOST PATH
      * BACKEND". Value: u64 counts by first digit of the status (0 for no response), u64 counts by
      * duration, and the u64 total in milliseconds. Then, for the requests that were admitted: u64
-     * count, u64 milliseconds that they have been open, u32 open now, and u32 waiting for a pod
-     * now. An empty value means that the route was removed. */
+     * count, u64 milliseconds that they have been open, u32 open now, u32 waiting for a pod to
+     * start, and u32 waiting for a free pod, which an older proxy omits. An empty value means that
+     * the route was removed. */
     INGRESS_COUNTS,
     /* Key: empty. Value: the node's /etc/resolv.conf, which the process cannot read itself. */
     INGRESS_RESOLVER,

@@ -13,7 +13,8 @@ struct api_requests {
     const uint64_t *by_code;     /* 6 counts, by first status digit; index 0 means no response. */
     const uint64_t *by_duration; /* API_DURATIONS_COUNT buckets and an overflow bucket. */
     const uint32_t *durations_ms;
-    uint64_t duration_ms; /* Total duration of all requests. */
+    uint64_t duration_ms;               /* Total duration of all requests. */
+    uint32_t open_count, waiting_count; /* Now. The former includes the latter. */
 };
 typedef void (*api_requests_visit)(void *user, const struct api_requests *requests);
 
