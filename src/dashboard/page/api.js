@@ -39,13 +39,13 @@ export const warningsOf = (response) => [...(response.headers.get('Warning') ?? 
   .map(([, quoted]) => /^(?:(?<code>SecondWriter|StrandedPod|StrandedByVolume|Lockout): )?(?<text>.*)$/s.exec(quoted.replace(/\\(.)/g, '$1')).groups);
 export const harmsOf = (warnings) => warnings.filter(({ code }) => code).map(({ text }) => text);
 
-// Yields the lines of a streaming response in batches. A line that is too long is cut.
-export async function* linesOf(response, charsMax = Infinity) {
+// Yields the lines of a streaming response in batches.
+export async function* linesOf(response) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = ''; ;) {
     const { value, done } = await reader.read();
     const lines = (rest + (value ?? '')).split('\n');
-    rest = done && lines.at(-1) ? '' : lines.pop().slice(0, charsMax);
+    rest = done && lines.at(-1) ? '' : lines.pop();
     yield lines;
     if (done) return;
   }

@@ -28,6 +28,7 @@ import { Pod } from './views/pod.js';
 import { Project, Projects } from './views/projects.js';
 import { ObjectSearch } from './views/search.js';
 import { Services } from './views/services.js';
+import { Serving } from './views/serving.js';
 import { Volume, Volumes } from './views/volumes.js';
 import { Workload } from './views/workload.js';
 
@@ -42,6 +43,7 @@ const VIEWS = new Map(Object.entries({
   jobs: { view: Jobs, title: 'Jobs', shown: lists('jobs', 'cronjobs') },
   pipelines: { view: Pipelines, title: 'Pipelines', shown: lists('pipelineruns') },
   services: { view: Services, title: 'Services', shown: lists('services', 'ingresses') },
+  serving: { view: Serving, title: 'Serving', shown: lists('ingresses', 'horizontalpodautoscalers') },
   volumes: { view: Volumes, title: 'Volumes', shown: lists('persistentvolumeclaims') },
   images: { view: Images, title: 'Images', shown: lists('pods') },
   configuration: { view: Configuration, title: 'Configuration', shown: lists('configmaps', 'secrets') },

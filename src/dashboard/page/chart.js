@@ -4,7 +4,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { Bar, Panel } from './components.js';
 import { html, known, orElse, unavailable } from './known.js';
 import { bytes, cores } from './model.js';
-import { NOT_SAMPLED, historyOf, latestOf, requestsOf, samplesOf, total } from './usage.js';
+import { NOT_SAMPLED, historyOf, latestOf, samplesOf, total } from './usage.js';
 
 const WINDOW_S = 300; // The minimum time range of a chart.
 const HEIGHT_PX = 150;
@@ -32,7 +32,7 @@ function options(container, format) {
 }
 
 // A time series. `points` is an array of [seconds, value].
-function Chart({ title, points, format }) {
+export function Chart({ title, points, format }) {
   const container = useRef(null);
   const plot = useRef(null);
   const data = [points.map(([time]) => time), points.map(([, value]) => value)];
@@ -49,11 +49,11 @@ function Chart({ title, points, format }) {
 
 // Charts the total usage of the pods or nodes that `read` returns. History takes one request per object, so it is loaded only for a few.
 const HISTORY_OBJECTS_MAX = 10;
-export const Usage = ({ read, children }) => html`<${Panel} title="Usage"><div class="charts">${known(() => {
+export const Usage = ({ read }) => html`<${Panel} title="Usage"><div class="charts">${known(() => {
   const measured = read().filter((object) => samplesOf(object).length > 0);
   if (measured.length === 0) unavailable(NOT_SAMPLED);
   const series = measured.map(measured.length > HISTORY_OBJECTS_MAX ? samplesOf : historyOf);
-  return html`<${Chart} title="CPU (cores)" points=${total(series, 1)} format=${cores} /><${Chart} title="Memory" points=${total(series, 2)} format=${bytes} />${children}`;
+  return html`<${Chart} title="CPU (cores)" points=${total(series, 1)} format=${cores} /><${Chart} title="Memory" points=${total(series, 2)} format=${bytes} />`;
 })}</div><//>`;
 
 // Shows the current usage of each GPU of a pod or node, if it has any.
@@ -63,12 +63,4 @@ export function Gpus({ object }) {
   return gpus.length > 0 && html`<${Panel} title="GPUs" description="The bars describe whole cards, even if pods share them.">${gpus.map((gpu) => html`
     <${Bar} name=${`${gpu.model} at ${gpu.id}`} format=${(percent) => `${percent}%`} read=${meter(gpu.utilizationPercent, 100)} />
     <${Bar} name="GPU memory" format=${bytes} read=${meter(gpu.memoryUsedBytes, gpu.memoryTotalBytes)} />`)}<//>`;
-}
-
-// Charts the requests that Services receive through Ingresses.
-export function Requests({ services }) {
-  const series = services.map(requestsOf).filter((samples) => samples.length > 0);
-  const busy = series.length === 1 ? series[0].filter(([, rate]) => rate > 0) : []; // Only requests have a response time.
-  return series.length > 0 && html`<${Chart} title="Requests per second" points=${total(series, 1)} format=${cores} />
-    ${busy.length > 0 && html`<${Chart} title="Response time (ms)" points=${total([busy], 2)} format=${cores} />`}`;
 }

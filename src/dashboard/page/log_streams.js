@@ -1,5 +1,6 @@
 // Finds and reads logs. A stream is { path, label, follows }: the output of one container, and the name to put before its lines.
-import { linesOf, request, send, sleep } from './api.js';
+import { interpret } from './ansi.js';
+import { request, send, sleep } from './api.js';
 import { containerStatuses, counted } from './model.js';
 import { objectPath, resourcePath } from './resources.js';
 
@@ -7,6 +8,7 @@ export const LINES_MAX = 5000;
 export const CONTAINERS_MAX = 30; // Each takes one of the requests that the browser can have open.
 const RETAINED_MAX = 100; // These requests end, so the browser can queue them.
 const LINE_CHARS_MAX = 16384, TAIL_LINES = 500;
+const YIELD_CHARS = 131072; // The page stays responsive during a flood of output.
 const RETRY_MS = 3000;
 
 const hasStarted = ({ state, lastState }) => state?.running || state?.terminated || lastState?.terminated;
@@ -44,19 +46,47 @@ export async function retainedStreams(namespace, subject, sinceSeconds) {
 // RFC 3339 times omit trailing zeros, so they must be padded to sort as strings.
 const sortable = (time) => `${time.slice(0, 19)}${time.slice(20, -1).padEnd(9, '0')}`;
 
-// Passes { time, text } to `add` until the log ends. After an error, a stream that follows its log continues behind the last line.
+// A progress bar redraws one line without end, so a long line keeps its latest versions. Any other line keeps its start.
+function shortened(text) {
+  if (text.length <= LINE_CHARS_MAX) return text;
+  const redrawn = text.slice(-LINE_CHARS_MAX / 2).match(/\r[^]+/);
+  return redrawn ? `${text.split(' ', 1)[0]} ${redrawn[0]}` : text.slice(0, LINE_CHARS_MAX);
+}
+
+// Calls `take(timestamp, text, isComplete)` for each line, and whenever the unfinished last line grows.
+async function readLines(response, take) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = '', chars = 0, chunk; !(chunk = await reader.read()).done;) {
+    const lines = (rest + chunk.value).split('\n').map(shortened);
+    rest = lines.at(-1);
+    for (const [index, line] of lines.entries()) {
+      const space = line.indexOf(' ');
+      if (space > 0) take(line.slice(0, space), line.slice(space + 1), index < lines.length - 1);
+      if ((chars += line.length) < YIELD_CHARS) continue;
+      chars = 0;
+      await sleep(0);
+    }
+  }
+}
+
+// Passes { time, prefix, raw, spans, text } to `add` until the log ends, and the same object again if its line has grown. After an
+// error, a stream that follows its log continues behind the last complete line.
 export async function readStream({ path, label, follows }, abort, add, setError) {
-  for (let last = ''; !abort.aborted; await sleep(RETRY_MS, abort)) {
-    const resumed = last && sortable(last);
+  const prefix = label && `[${label}] `;
+  let last = '', resumed, style, line = {};
+  function take(timestamp, raw, isComplete) {
+    if (sortable(timestamp) <= resumed) return;
+    const { spans, style: next } = interpret(raw, style);
+    add(Object.assign(line, { time: sortable(timestamp), prefix, raw, spans, text: spans.map(({ text }) => text).join('') }));
+    if (isComplete) [last, style, line] = [timestamp, next, {}];
+  }
+  for (; !abort.aborted; await sleep(RETRY_MS, abort)) {
+    resumed = last && sortable(last);
     try {
       const start = last ? `sinceTime=${last.slice(0, 19)}Z` : `tailLines=${follows ? TAIL_LINES : LINES_MAX}`;
       const response = await send(`${path}&follow=${Boolean(follows)}&timestamps=true&${start}`, { signal: abort, accept: '*/*' });
       setError(null);
-      for await (const lines of linesOf(response, LINE_CHARS_MAX))
-        for (const line of lines) {
-          [last] = line.split(' ', 1);
-          if (sortable(last) > resumed) add({ time: sortable(last), text: `${label && `[${label}] `}${line.slice(last.length + 1)}` });
-        }
+      await readLines(response, take);
       return;
     } catch ({ status, message }) {
       const neverStarted = !follows && status === 400;

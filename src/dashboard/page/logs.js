@@ -7,6 +7,7 @@ import { can } from './session.js';
 
 const BLOCK_LINES = 200; // Lines are rendered in blocks, so that a new line causes a layout of only its block.
 const RENDER_MS = 200;
+const STYLED_SPANS_MAX = 10000; // Each is an element, so older lines lose their colors.
 
 // Returns { first, lines }, the errors, and whether every stream has ended. `first` is the number of old lines that were dropped.
 function useLines(streams) {
@@ -24,7 +25,7 @@ function useLines(streams) {
     const timer = setInterval(() => {
       const more = pending.splice(0);
       if (more.length) setLog(({ first, lines }) => {
-        const next = [...lines, ...more].sort((a, b) => (a.time < b.time ? -1 : Number(a.time > b.time)));
+        const next = [...new Set([...lines, ...more])].sort((a, b) => (a.time < b.time ? -1 : Number(a.time > b.time)));
         const excess = Math.max(0, next.length - LINES_MAX);
         return { first: first + excess, lines: next.slice(excess) };
       });
@@ -34,17 +35,22 @@ function useLines(streams) {
   return [log, [...streams.keys()].map((key) => errors[key]).filter(Boolean), [...streams.keys()].every((key) => ended[key])];
 }
 
-const textOf = ({ time, text }, timestamps) => `${timestamps ? `${time.slice(0, 19)}.${time.slice(19, 22)}Z ` : ''}${text}\n`;
+const headOf = ({ time, prefix }, timestamps) => `${timestamps ? `${time.slice(0, 19)}.${time.slice(19, 22)}Z ` : ''}${prefix}`;
+const matches = ({ prefix, text }, query) => !query || `${prefix}${text}`.toLowerCase().includes(query.toLowerCase());
+const styledCount = ({ spans }) => spans.filter(({ style }) => style).length;
 
+// A block's children are strings, with styled spans between them.
 function blocksOf({ first, lines }, query, timestamps) {
-  const needle = query.toLowerCase();
-  const blocks = new Map();
-  lines.forEach((line, index) => {
-    if (needle && !line.text.toLowerCase().includes(needle)) return;
-    const block = Math.floor((first + index) / BLOCK_LINES);
-    blocks.set(block, `${blocks.get(block) ?? ''}${textOf(line, timestamps)}`);
-  });
-  return [...blocks];
+  const shown = [...lines.entries()].filter(([, line]) => matches(line, query)), blocks = new Map();
+  let remaining = shown.reduce((count, [, line]) => count + styledCount(line), 0);
+  for (const [index, line] of shown) {
+    const key = Math.floor((first + index) / BLOCK_LINES), children = blocks.get(key) ?? blocks.set(key, ['']).get(key);
+    for (const { text, style } of [{ text: headOf(line, timestamps) }, ...(remaining > STYLED_SPANS_MAX ? [line] : line.spans), { text: '\n' }])
+      if (style) children.push(html`<span style=${style}>${text}</span>`, '');
+      else children[children.length - 1] += text;
+    remaining -= styledCount(line);
+  }
+  return [...blocks].map(([key, children]) => html`<div key=${key}>${children}</div>`);
 }
 
 // The file is created only when the link is followed.
@@ -63,12 +69,12 @@ function Lines({ streams, notes = [], empty, query, timestamps }) {
   const atBottom = useRef(true);
   useEffect(() => { if (atBottom.current) view.current.scrollTop = view.current.scrollHeight; }, [log, query]);
   const onScroll = ({ target: box }) => { atBottom.current = box.scrollHeight - box.scrollTop - box.clientHeight < 40; };
-  const texts = useMemo(() => blocksOf(log, query, timestamps), [log, query, timestamps]);
-  const blocks = useMemo(() => texts.map(([key, text]) => html`<div key=${key}>${text}</div>`), [texts]);
+  const blocks = useMemo(() => blocksOf(log, query, timestamps), [log, query, timestamps]);
+  const original = () => log.lines.filter((line) => matches(line, query)).map((line) => `${headOf(line, timestamps)}${line.raw}\n`);
   return html`${errors.map((error) => html`<p class="error">${error}</p>`)}${notes.map((note) => html`<p class="warn">${note}</p>`)}
     <pre class="logs" tabindex="0" aria-label="Logs" ref=${view} onScroll=${onScroll}>${blocks}
     ${blocks.length === 0 && html`<span class="message">${log.lines.length ? 'No matching lines.' : (ended && empty) || 'Waiting for output…'}</span>`}</pre>
-    ${blocks.length > 0 && html`<p class="description">${log.lines.length === LINES_MAX && `Only the last ${LINES_MAX} lines are shown. `}<${Download} read=${() => texts.map(([, text]) => text)} /></p>`}`;
+    ${blocks.length > 0 && html`<p class="description">${log.lines.length === LINES_MAX && `Only the last ${LINES_MAX} lines are shown. `}<${Download} read=${original} /></p>`}`;
 }
 
 function CurrentLogs({ pods, previous, ...display }) {

@@ -43,7 +43,7 @@ export const projectOf = ({ metadata }) => metadata.labels?.[PROJECT_LABEL];
 // Shortens a digest to 12 digits, as Docker does.
 export const shortImage = (image) => image.replace(/([0-9a-f]{12})[0-9a-f]{52}/g, '$1…');
 
-const conditionOf = (object, type) => object.status?.conditions?.find((condition) => condition.type === type);
+export const conditionOf = (object, type) => object.status?.conditions?.find((condition) => condition.type === type);
 
 // ---- nodes
 

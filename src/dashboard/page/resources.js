@@ -6,6 +6,7 @@ const CORE = { pods: 'Pod', nodes: 'Node', namespaces: 'Namespace', services: 'S
 const VERSIONS = {
   v1: CORE,
   'apps/v1': { deployments: 'Deployment', statefulsets: 'StatefulSet', daemonsets: 'DaemonSet', replicasets: 'ReplicaSet', controllerrevisions: 'ControllerRevision' },
+  'autoscaling/v2': { horizontalpodautoscalers: 'HorizontalPodAutoscaler' },
   'batch/v1': { jobs: 'Job', cronjobs: 'CronJob' },
   'discovery.k8s.io/v1': { endpointslices: 'EndpointSlice' },
   'networking.k8s.io/v1': { ingresses: 'Ingress' },

@@ -1,4 +1,4 @@
-// Resource usage of pods, nodes and disks, and request rates of Services. A series is a bounded array of [seconds, ...values].
+// Resource usage of pods, nodes and disks. A series is a bounded array of [seconds, ...values].
 import { orElse, unavailable } from './known.js';
 import { quantity } from './model.js';
 import { apiPath, resourceOf } from './resources.js';
@@ -38,25 +38,6 @@ export function diskOf(node) {
   const { usedBytes, capacityBytes } = disks().find((disk) => disk.node === node)?.filesystem ?? unavailable('The node has not reported its disk usage.');
   return { used: usedBytes, capacity: capacityBytes };
 }
-
-// Computes [requests per second, mean response time in ms] for each Service behind an Ingress. A node's counters reset when its
-// agent restarts.
-function addRequests({ items }, previous) {
-  const time = Date.now() / 1000, routes = new Map(), services = new Map();
-  for (const { node, routes: nodeRoutes } of items)
-    for (const { ingress, host, path, service, count, durationMs } of nodeRoutes) {
-      const key = [node, ingress, host, path, service].join(' ');
-      const before = previous?.routes.get(key);
-      const from = before?.count <= count ? before : { count: 0, durationMs: 0 };
-      const sums = services.get(service) ?? { count: 0, durationMs: 0 };
-      services.set(service, { count: sums.count + count - from.count, durationMs: sums.durationMs + durationMs - from.durationMs });
-      routes.set(key, { count, durationMs });
-    }
-  return { time, routes, series: new Map(previous && [...services].map(([service, { count, durationMs }]) =>
-    [service, extended(previous.series.get(service), [count / (time - previous.time), durationMs / Math.max(1, count)])])) };
-}
-export const REQUESTS_PATH = '/shoal/v1/requests';
-export const requestsOf = (service) => orElse(() => poll(REQUESTS_PATH, POLL_MS, { reduce: addRequests }).series.get(nameOf(service))) ?? [];
 
 // Sums one column over several series. Their timestamps differ, so they are rounded to `STEP_S`.
 const STEP_S = 15;

@@ -132,6 +132,7 @@ def views(cluster_wide):
         "pipelines": ("pipelines", "Succeeded"),
         "run": ("run/shop/first", "Step deploy"),
         "services": ("services", "Served"),
+        "serving": ("serving", "storefront"),
         "volumes": ("volumes", "database-0"),
         "volume": ("volume/shop/orders", "manual failover"),
         "images": ("images", "shoal.example/busybox:1"),

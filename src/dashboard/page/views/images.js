@@ -4,6 +4,7 @@ import { html, unavailable } from '../known.js';
 import { bytes, containerStatuses, podState } from '../model.js';
 import { resourcePath } from '../resources.js';
 import { can, canCall, scope, session } from '../session.js';
+import { ImageName } from '../sources.js';
 import { all, poll } from '../store.js';
 import { List } from '../table.js';
 
@@ -26,7 +27,7 @@ const InUse = () => html`<${List} title="Images in use" read=${imagesInUse} iden
     scope.value === '' && ['Namespaces', 2, ({ uses }) => distinct(uses, ({ pod }) => pod.metadata.namespace).join(', ')],
     ['Nodes', 2, ({ uses }) => distinct(uses, ({ pod }) => pod.spec?.nodeName).join(', ')], ['>Containers', 1.2, ({ uses }) => uses.length]]} />`;
 
-const names = ({ references }) => (references ? references.split(' ').map((name) => html`<div><code>${name}</code></div>`) : html`<small>Unnamed</small>`);
+const names = ({ references }) => (references ? references.split(' ').map((name) => html`<${ImageName} key=${name} name=${name} />`) : html`<small>Unnamed</small>`);
 
 const ImageList = ({ path, columns = [], ...list }) => html`<${List} ...${list} identify=${({ id }) => id} textOf=${({ references }) => references}
   read=${() => (poll(path, POLL_MS) ?? unavailable('This node cannot list these images.')).items} columns=${[['Names', 4, names], ['Digest', 1.8, ({ manifest }) => short(manifest)],

@@ -7,6 +7,7 @@ import { html } from '../known.js';
 import { RelatedEvents, podStatus } from '../lists.js';
 import { Logs } from '../logs.js';
 import { containerStatuses, devicesOf, podMessage } from '../model.js';
+import { Models, sourcesOf } from '../sources.js';
 import { find } from '../store.js';
 import { List } from '../table.js';
 
@@ -36,6 +37,7 @@ export function Pod({ namespace, name }) {
     <${Containers} pod=${pod} onShell=${openShell} />
     ${shell && html`<${Panel} title=${`Shell in ${shell.container}`} actions=${html`<button type="button" onClick=${() => setShell(null)}>Close</button>`}>
       <${shell.Shell} key=${shell.container} namespace=${namespace} name=${name} container=${shell.container} /><//>`}
+    ${sourcesOf(pod).length > 0 && html`<${Models} read=${() => [pod]} />`}
     ${pod.status?.phase === 'Running' && html`<${Usage} read=${() => [pod]} /><${Gpus} object=${pod} />`}
     <${Logs} namespace=${namespace} subject=${{ pod: name }} read=${() => [pod]} />
     <${RelatedEvents} object=${pod} />`;

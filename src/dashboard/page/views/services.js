@@ -9,7 +9,7 @@ import { List, ageColumn, nameColumn, namespaceColumn } from '../table.js';
 
 const POLL_MS = 5000;
 
-const lines = (items) => items.map((item) => html`<div>${item}</div>`);
+export const lines = (items) => items.map((item) => html`<div>${item}</div>`);
 
 function publishedHost({ status }) {
   const { ip, hostname } = status?.loadBalancer?.ingress?.[0] ?? {};
@@ -19,7 +19,7 @@ function publishedHost({ status }) {
 // ---- Ingresses
 
 // The scheme is never taken from an object, so a link cannot run a script.
-function routesOf(ingress) {
+export function routesOf(ingress) {
   const { rules = [], tls = [], defaultBackend } = ingress.spec ?? {};
   const fallback = defaultBackend ? [{ http: { paths: [{ backend: defaultBackend }] } }] : [];
   return [...rules, ...fallback].flatMap(({ host, http }) => (http?.paths ?? []).map(({ path = '/', backend }) => {
@@ -32,9 +32,13 @@ const address = ({ url }) => (url.includes('*') ? url : html`<a href=${url} targ
 const backend = (namespace) => ({ service }) => service && html`<${Link} kind="Service" namespace=${namespace} name=${service.name} />:${service.port?.number ?? service.port?.name}`;
 
 // The API diagnoses Ingresses only on request, and not in a watch.
-function ingressStatus({ metadata: { uid } }) {
-  const { items } = poll(resourcePath('ingresses', scope.value), POLL_MS, { accept: 'application/json;shoal=diagnostics' });
-  const { served, problems } = items.find(({ metadata }) => metadata.uid === uid)?.status?.shoal ?? unavailable('The Ingress has not been checked yet.');
+export function diagnosisOf({ metadata: { namespace, uid } }) {
+  const { items } = poll(resourcePath('ingresses', scope.value && namespace), POLL_MS, { accept: 'application/json;shoal=diagnostics' });
+  return items.find(({ metadata }) => metadata.uid === uid)?.status?.shoal ?? unavailable('The Ingress has not been checked yet.');
+}
+
+function ingressStatus(ingress) {
+  const { served, problems } = diagnosisOf(ingress);
   return html`<${Status} tone=${served ? (problems.length ? 'warn' : 'good') : 'bad'}>${served ? (problems.length ? 'Degraded' : 'Served') : 'Not served'}<//>
     <div class="message">${lines(problems)}</div>`;
 }
@@ -72,5 +76,5 @@ export const Services = () => html`<${List} title="Ingresses" description="An In
     read=${() => byName(all('ingresses'))} columns=${[nameColumn(2), namespaceColumn(), ['Address', 4, (item) => lines(routesOf(item).map(address))],
       ['Service', 2, (item) => lines(routesOf(item).map(backend(item.metadata.namespace)))], ['Status', 3, ingressStatus], ageColumn]} />
   <${List} title="Services" description="A Service gives a set of pods a stable name and address." read=${() => byName(all('services'))} empty="No Services."
-    columns=${[nameColumn(2), namespaceColumn(), ['Type', 1.6, ({ spec }) => spec.type], ['Cluster IP', 1.8, ({ spec }) => spec.clusterIP], ['Ports', 2.1, ports], ['External', 2.6, external],
+    columns=${[nameColumn(2), namespaceColumn(), ['Type', 1.6, ({ spec }) => spec.type], ['Cluster IP', 2.3, ({ spec }) => spec.clusterIP], ['Ports', 2.1, ports], ['External', 2.6, external],
       can('list', 'endpointslices') && ['Endpoints', 1.6, (item) => item.spec.type !== 'ExternalName' && endpoints(item)], ageColumn]} />`;

@@ -1,6 +1,6 @@
 // Details of a Deployment, StatefulSet, DaemonSet, ReplicaSet or Job: pods by node, usage, revisions, logs and events.
 import { Action, Delete, canChange, patchAsking } from '../actions.js';
-import { Requests, Usage } from '../chart.js';
+import { Usage } from '../chart.js';
 import { Facts, Images, Link, NotFound, Panel, Title, commas, link, nodeLink } from '../components.js';
 import { html, orElse } from '../known.js';
 import { Pods, RelatedEvents, workloadStatus } from '../lists.js';
@@ -8,11 +8,11 @@ import { Logs } from '../logs.js';
 import { claimNames, images, podState, revisionHash, revisionNumber, revisionTemplate, workloadState } from '../model.js';
 import { Queue } from '../queue.js';
 import { RESOURCES, linkTo, resourceOf } from '../resources.js';
-import { can, canCall } from '../session.js';
+import { can } from '../session.js';
 import { find, ownedBy, podsOf, within } from '../store.js';
-import { REQUESTS_PATH } from '../usage.js';
 import { Revisions } from '../yaml.js';
 import { addressesOf } from './services.js';
+import { WorkloadServing } from './serving.js';
 
 const COMPACT_ABOVE = 200; // With more pods, the tiles are smaller.
 // The resource that holds the revisions of each kind that has rollouts.
@@ -58,9 +58,8 @@ const servicesOf = ({ metadata, spec }) => within('services', metadata.namespace
   service.spec.selector && Object.entries(service.spec.selector).every(([key, value]) => spec.template?.metadata?.labels?.[key] === value));
 
 // The Services, addresses and volumes of a workload, as far as the user may list them.
-function Connections({ workload }) {
+function Connections({ workload, services }) {
   const { namespace } = workload.metadata;
-  const services = can('list', 'services', namespace) ? orElse(() => servicesOf(workload), []) : [];
   const claims = [...new Set([workload.spec.template, ...orElse(() => podsOf(workload), [])].flatMap((pod) => claimNames(pod?.spec)))];
   const addresses = orElse(() => addressesOf(namespace, services), []);
   return services.length + claims.length > 0 && html`<${Panel} title="Connections"><${Facts} facts=${[['Addresses', addresses.length && addresses],
@@ -80,14 +79,16 @@ export function Workload({ kind, namespace, name }) {
   const subject = logSubject(kind, namespace, name, workload);
   if (!workload) return html`<${NotFound} subject=${`${kind} ${name}`} /><${Logs} namespace=${namespace} subject=${subject} />`;
   const state = workloadState(workload);
+  const services = can('list', 'services', namespace) ? orElse(() => servicesOf(workload), []) : [];
   const pods = () => podsOf(workload);
   return html`<${Title} object=${workload} actions=${html`<${Actions} workload=${workload} desired=${state.desired} />`}>
       ${workloadStatus(workload)}
       ${state.rolling && html`<span><progress value=${state.updated} max=${state.desired} aria-label="Rollout progress"></progress> ${state.updated} of ${state.desired} updated</span>`}<//>
     ${!state.finished && state.ready < state.desired && html`<${Queue} workload=${workload} />`}
     <${Pods} read=${pods}><div class="quiet"><${Tiles} workload=${workload} /></div><//>
-    <${Connections} workload=${workload} />
-    ${!state.finished && state.desired > 0 && html`<${Usage} read=${pods}>${canCall('get', REQUESTS_PATH) && html`<${Requests} services=${orElse(() => servicesOf(workload), [])} />`}<//>`}
+    <${Connections} workload=${workload} services=${services} />
+    <${WorkloadServing} workload=${workload} services=${services} />
+    ${!state.finished && state.desired > 0 && html`<${Usage} read=${pods} />`}
     ${kind in REVISIONS && can('list', REVISIONS[kind], namespace) && html`<${Rollouts} workload=${workload} />`}
     <${Logs} namespace=${namespace} subject=${subject} read=${pods} />
     <${RelatedEvents} object=${workload} />`;
