@@ -36,7 +36,7 @@ export async function retainedStreams(namespace, subject, sinceSeconds) {
   const { scope, pages, unavailable } = await request(`/shoal/v1/logs?${new URLSearchParams(query)}`);
   const logs = (await Promise.all(pages.map((page) => logsOfNode(page, query, scope)))).flat().sort((a, b) => b.startedMs - a.startedMs);
   const streams = logs.flatMap(({ pod, archive, node, containers, otherContainers }) => [...otherContainers, ...containers].map((container, _, names) => ({
-    path: `${resourcePath('pods', namespace, pod, 'log')}?${new URLSearchParams({ container, restarts: true, sinceSeconds, ...(archive && { archive, node, scope }) })}`,
+    path: `${resourcePath('pods', namespace, pod, 'log')}?${new URLSearchParams({ container, restarts: true, ...(sinceSeconds && { sinceSeconds }), ...(archive && { archive, node, scope }) })}`,
     label: [!subject.pod && pod, names.length > 1 && container].filter(Boolean).join('/') })));
   const notes = [...unavailable.map((node) => `Node ${node} did not respond, so its logs may be missing.`),
     streams.length > RETAINED_MAX && `${counted(streams.length - RETAINED_MAX, 'older log')} not shown. Choose a shorter period, or open a pod.`];
