@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/kept_files.h"
 #include "base/pod_rules.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -105,11 +106,12 @@ static void note_container(struct fact_scan *fact_scan,
         note_start(fact_scan, container);
     if (container->state == WIRE_CONTAINER_STATE_RUNNING && !container->ready && message[0] != '\0')
         note(fact_scan, true, "Unhealthy", hash64(message, strlen(message), 0), "%s", message);
-    if (container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready &&
-        string_has_prefix(message, MODEL_UNMOUNTED_VOLUME_PREFIX))
+    const bool is_ready = container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready;
+    if (is_ready && string_has_prefix(message, MODEL_UNMOUNTED_VOLUME_PREFIX))
         note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
-    else if (container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready &&
-             strstr(message, POD_PROBE_WARNING) != NULL)
+    else if (is_ready && string_has_prefix(message, KEPT_FILES_PREFIX))
+        note(fact_scan, true, KEPT_FILES_REASON, 0, "%s", message);
+    else if (is_ready && strstr(message, POD_PROBE_WARNING) != NULL)
         note(fact_scan, true, "ProbeWarning", container->started_wall_ms, "%s", message);
     if (container->state == WIRE_CONTAINER_STATE_TERMINATED && container->exit_code != 0)
         note(fact_scan, true, "Failed", container->started_wall_ms,

@@ -164,8 +164,8 @@ int up_upload(struct up *up, struct error *error);
 bool up_writes_data(const json_t *workload);
 /* Raises the request of a PVC's `manifest` to that of the `live` one, which cannot shrink. */
 void up_keep_size(const struct up *up, const json_t *live, json_t *manifest);
-/* Prints the nodes' warnings about VOLUMEs without a mount. */
-void up_warn_unmounted(const struct up *up);
+/* Prints the nodes' warnings about VOLUMEs without a mount, and files that were not updated. */
+void up_warn_volumes(const struct up *up);
 
 /* up_urls.c: prints how to reach the selected services. Fails if a URL does not work in time. */
 int up_print_urls(const struct up *up, struct error *error);

@@ -133,7 +133,7 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
             project_print(project, orphan, "kept, although no service uses it");
     }
     if (!has_failed && !project->is_dry_run) {
-        up_warn_unmounted(up);
+        up_warn_volumes(up);
         has_failed = up_print_urls(up, error) < 0;
     }
     has_failed = has_failed || project_delete(project, late, is_ingress, error) < 0;

@@ -3,6 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/kept_files.h"
 #include "compose/groups.h"
 #include "images/upload.h"
 #include "model/encoding/json_field.h"
@@ -189,15 +190,20 @@ static void warn_service(const struct up *up, const struct up_service *service, 
     }
 }
 
-void up_warn_unmounted(const struct up *up)
+static void warn_of_events(const struct up *up, const char *query)
 {
     const struct project *project = &up->project;
     struct error ignored = ERROR_INIT;
     json_auto_t *events = NULL, *pods = NULL;
     if (resource_select(project->client, model_kind_info(MODEL_KIND_EVENT), project->namespace_name,
-                        "fieldSelector=reason%3D" MODEL_UNMOUNTED_VOLUME_REASON "&", &events,
-                        &ignored) == 0 &&
+                        query, &events, &ignored) == 0 &&
         json_array_size(events) > 0 && project_list_pods(project, &pods, &ignored) == 0)
         for (size_t i = 0; i < up->services_count; i++)
             warn_service(up, &up->services[i], pods, events);
+}
+
+void up_warn_volumes(const struct up *up)
+{
+    warn_of_events(up, "fieldSelector=reason%3D" MODEL_UNMOUNTED_VOLUME_REASON "&");
+    warn_of_events(up, "fieldSelector=reason%3D" KEPT_FILES_REASON "&");
 }

@@ -173,6 +173,7 @@ struct managed_pod {
     boot_ms_t until_boot_ms;      /* Set by runtime_limit_pod(); 0 if none. */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    char warning[RUNTIME_MESSAGE_BYTES_MAX]; /* The default message of its ready containers. */
     /* The pod's disk usage when it was first measured in the period of pressure with this number.
      */
     uint64_t pressure_number, pressure_bytes, pressure_files_count;

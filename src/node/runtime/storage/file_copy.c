@@ -1,6 +1,7 @@
 /* The index is in the volume, so that it follows the data through moves, replicas and backups. It
- * is {"files": {PATH: HASH}, "versions": {"CONTAINER:SUB_PATH": HASH}}. Containers can change it
- * and everything around it, so all paths are resolved inside the volume. */
+ * is {"files": {PATH: HASH}, "kept": {PATH: HASH}, "versions": {"CONTAINER:SUB_PATH": HASH}}.
+ * Containers can change it and everything around it, so all paths are resolved inside the volume.
+ */
 #include "file_copy.h"
 
 #include <dirent.h>
@@ -8,6 +9,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,13 +27,15 @@
 #include "policy/passwd.h"
 #include "runtime/root.h"
 
-#define COPY_INDEX_NAME     "index"
-#define COPY_STAGED_NAME    "staged"
-#define COPY_SKIPPED_NAME   "skipped"
-#define COPY_CHUNK_BYTES    ((size_t)1 << 20)
-#define COPY_TEXT_BYTES_MAX ((size_t)32 << 20)
-#define COPY_DEPTH_MAX      256
+#define COPY_INDEX_NAME       "index"
+#define COPY_STAGED_NAME      "staged"
+#define COPY_SKIPPED_NAME     "skipped"
+#define COPY_CHUNK_BYTES      ((size_t)1 << 20)
+#define COPY_TEXT_BYTES_MAX   ((size_t)32 << 20)
+#define COPY_DEPTH_MAX        256
+#define COPY_REPORT_BYTES_MAX 256
 /* These bound the time on the thread that all pods share. */
+#define COPY_ASIDE_MAX        100
 #define COPY_FILES_MAX        100000
 #define COPY_HASHED_BYTES_MAX ((uint64_t)64 << 30)
 
@@ -40,6 +44,7 @@ struct copying {
     const char *prefix; /* Of the paths in the index: the subPath and "/", or "". */
     json_t *wanted;     /* Maps such paths to hashes. */
     json_t *files;      /* The same for what was copied earlier. */
+    json_t *kept;       /* Where that was skipped: the hash of the last real copy, or null. */
     const char *from;   /* The directory with the wanted files. */
     uint64_t hashed_bytes;
     int volume_fd, state_fd;
@@ -69,11 +74,11 @@ static bool is_copy_canceled(const struct copying *copying)
 }
 
 /* Returns a new hash of a link's target, or of a file's contents and execute bit. Returns NULL for
- * anything else, and for a file that is written meanwhile. */
+ * anything else. */
 static json_t *hash_file(struct copying *copying, int path_fd, mode_t flipped)
 {
     char path[FD_PATH_BYTES_MAX], target[PATH_MAX];
-    struct stat status, after;
+    struct stat status;
     ssize_t size = readlinkat(path_fd, "", target, sizeof(target));
     if (size > 0)
         return hash_text(target, (size_t)size, S_IFLNK);
@@ -93,10 +98,7 @@ static json_t *hash_file(struct copying *copying, int path_fd, mode_t flipped)
         hash = hash64(chunk, chunk_bytes, hash);
         left_bytes -= chunk_bytes;
     } while (left_bytes > 0);
-    return fstat(fd, &after) == 0 && after.st_mtime == status.st_mtime &&
-                   after.st_mtim.tv_nsec == status.st_mtim.tv_nsec
-               ? json_sprintf("%016" PRIx64, hash)
-               : NULL;
+    return json_sprintf("%016" PRIx64, hash);
 }
 
 static int is_child_entry(const struct dirent *entry)
@@ -137,7 +139,7 @@ static bool has_few_values(const char *text)
     size_t count = 0;
     for (; *text != '\0'; text++)
         count += strchr(",[{", *text) != NULL;
-    return count <= (size_t)2 * COPY_FILES_MAX;
+    return count <= (size_t)3 * COPY_FILES_MAX;
 }
 
 /* Returns a new index, which is empty if the volume has no valid one. */
@@ -271,21 +273,94 @@ static int open_entry(const struct copying *copying, const char *path)
     return openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 }
 
-/* Returns true if the entry is a copy, or an unknown empty file, such as a former mount point. */
-static bool is_replaceable(struct copying *copying, const char *path)
+/* Returns true if the file is as it was, and no process has it open or mapped for writing. Only
+ * then does the kernel grant a read lease. An open() meanwhile would send SIGIO, which is fatal. */
+static bool is_at_rest(int path_fd, const struct stat *old)
 {
-    struct stat old, now;
-    const json_t *copied = json_object_get(copying->files, path);
-    fd_auto_t fd = open_entry(copying, path);
+    char path[FD_PATH_BYTES_MAX];
+    struct stat now;
+    if (fstat(path_fd, &now) < 0 || now.st_ino != old->st_ino)
+        return false;
+    if (!S_ISREG(now.st_mode))
+        return S_ISLNK(now.st_mode);
+    fd_auto_t fd = open(fd_path(path_fd, path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) == 0 &&
+           fcntl(fd, F_SETLEASE, F_UNLCK) == 0 && fstat(fd, &now) == 0 &&
+           now.st_size == old->st_size && now.st_mtime == old->st_mtime &&
+           now.st_mtim.tv_nsec == old->st_mtim.tv_nsec;
+}
+
+static bool was_copied(const struct copying *copying, const char *path, const json_t *hash)
+{
+    return json_equal(hash, json_object_get(copying->files, path)) ||
+           json_equal(hash, json_object_get(copying->kept, path));
+}
+
+enum copy_origin { COPY_CURRENT, COPY_OUTDATED, COPY_FOREIGN };
+
+static enum copy_origin classify_entry(struct copying *copying, const char *path, int fd,
+                                       const struct stat *status)
+{
     json_auto_t *hash = hash_file(copying, fd, 0);
+    if (json_equal(hash, json_object_get(copying->wanted, path)))
+        return COPY_CURRENT;
+    /* An unknown empty file may be a former mount point. */
+    if (was_copied(copying, path, hash) ||
+        (hash != NULL && status->st_size == 0 && json_object_get(copying->files, path) == NULL))
+        return COPY_OUTDATED;
     /* Many entrypoints run chmod, which writes no data. */
-    json_auto_t *other = json_equal(hash, copied) ? NULL : hash_file(copying, fd, S_IXUSR);
-    fd_auto_t now_fd = open_entry(copying, path);
-    return hash != NULL && fstat(fd, &old) == 0 && fstat(now_fd, &now) == 0 &&
-           old.st_ino == now.st_ino &&
-           (json_equal(hash, copied) || json_equal(other, copied) ||
-            json_equal(hash, json_object_get(copying->wanted, path)) ||
-            (copied == NULL && old.st_size == 0));
+    json_auto_t *other = hash_file(copying, fd, S_IXUSR);
+    return was_copied(copying, path, other) ? COPY_OUTDATED : COPY_FOREIGN;
+}
+
+static void report_kept(const struct copying *copying, const char *directory, const char *path)
+{
+    struct buf *list = copying->copy->kept;
+    if (list->size_bytes < COPY_REPORT_BYTES_MAX)
+        buf_printf(list, "%s%s%.200s", list->size_bytes > 0 ? ", " : "", directory, path);
+}
+
+/* Removes an outdated copy, or exchanges it for the staged file. Fails with EEXIST if it is in use.
+ * A writer can still arrive just before the rename, so the file is checked again afterward, under a
+ * name that nothing else deletes. */
+static int displace(const struct copying *copying, const char *path, const struct stat *old,
+                    unsigned flags)
+{
+    char aside[48];
+    const char *name = NULL;
+    const int state_fd = copying->state_fd;
+    const bool exchanges = flags == RENAME_EXCHANGE;
+    fd_auto_t parent_fd = open_containing(copying, path, false, &name);
+    fd_auto_t fd = openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    unsigned number = 0;
+    do
+        (void)snprintf(aside, sizeof(aside), "replaced-%u", ++number);
+    while (number < COPY_ASIDE_MAX &&
+           fstatat(state_fd, aside, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) == 0);
+    if (!is_at_rest(fd, old)) {
+        errno = EEXIST;
+        return -1;
+    }
+    if (exchanges && renameat2(state_fd, COPY_STAGED_NAME, state_fd, aside, RENAME_NOREPLACE) < 0)
+        return -1;
+    if (renameat2(parent_fd, name, state_fd, aside, flags) < 0) {
+        if (exchanges)
+            (void)renameat(state_fd, aside, state_fd, COPY_STAGED_NAME);
+        return -1;
+    }
+    if (sync_parent(parent_fd) < 0)
+        return -1;
+    fd_auto_t aside_fd = openat(state_fd, aside, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (is_at_rest(aside_fd, old))
+        return unlinkat(state_fd, aside, 0);
+    report_kept(copying, FILE_COPY_STATE_NAME "/", aside);
+    return 0;
+}
+
+static int settle_copy(const struct copying *copying, const char *path)
+{
+    (void)json_object_del(copying->kept, path);
+    return 0;
 }
 
 static int write_copy(struct copying *copying, const char *path)
@@ -295,13 +370,21 @@ static int write_copy(struct copying *copying, const char *path)
     fd_auto_t old_fd = open_entry(copying, path);
     /* A container may have given the file to another user, who must still be able to write it. */
     const bool keeps_owner = fstat(old_fd, &old) == 0 && old.st_uid != 0;
+    const enum copy_origin origin = classify_entry(copying, path, old_fd, &old);
+    if (origin == COPY_CURRENT)
+        return settle_copy(copying, path);
     if (stage_copy(copying, path, keeps_owner ? old.st_uid : copying->uid,
                    keeps_owner ? old.st_gid : copying->gid) < 0)
         return -1;
-    if (place_staged(copying, path, is_replaceable(copying, path) ? 0 : RENAME_NOREPLACE) == 0)
-        return 0;
+    if ((origin == COPY_OUTDATED ? displace(copying, path, &old, RENAME_EXCHANGE)
+                                 : place_staged(copying, path, RENAME_NOREPLACE)) == 0)
+        return settle_copy(copying, path);
     if (errno != EEXIST || S_ISDIR(old.st_mode) || is_copy_canceled(copying))
         return -1;
+    json_t *copied = json_object_get(copying->files, path);
+    if (json_object_get(copying->kept, path) == NULL)
+        (void)json_object_set(copying->kept, path, copied != NULL ? copied : json_null());
+    report_kept(copying, "", path);
     buf_printf(&skipped, FILE_COPY_STATE_NAME "/" COPY_SKIPPED_NAME "/%s", path);
     return place_staged(copying, buf_text(&skipped), 0);
 }
@@ -321,14 +404,18 @@ static void remove_empty_parents(const struct copying *copying, const char *path
 
 static int delete_copy(struct copying *copying, const char *path)
 {
-    const char *name = NULL;
-    fd_auto_t parent_fd = open_containing(copying, path, false, &name);
-    if (!is_replaceable(copying, path))
-        return is_copy_canceled(copying) ? -1 : 0;
-    if ((unlinkat(parent_fd, name, 0) < 0 && errno != ENOENT) || sync_parent(parent_fd) < 0)
+    struct stat old;
+    fd_auto_t fd = open_entry(copying, path);
+    if (fstat(fd, &old) < 0)
+        return settle_copy(copying, path);
+    const bool is_copy = classify_entry(copying, path, fd, &old) == COPY_OUTDATED;
+    if (is_copy && displace(copying, path, &old, RENAME_NOREPLACE) == 0)
+        remove_empty_parents(copying, path);
+    else if ((is_copy && errno != EEXIST) || is_copy_canceled(copying))
         return -1;
-    remove_empty_parents(copying, path);
-    return 0;
+    else
+        report_kept(copying, "", path);
+    return settle_copy(copying, path);
 }
 
 /* Root needs no ownership, so its files go to the first other user who is meant to write them. */
@@ -374,7 +461,9 @@ static int apply_changes(struct copying *copying, bool is_new_writer, struct err
     JSON_OBJECT_FOREACH (path, hash, copying->wanted) {
         if (check_canceled(copying, error) < 0)
             return -1;
-        if (!json_equal(hash, json_object_get(earlier, path)) && write_copy(copying, path) < 0)
+        const bool is_due = !json_equal(hash, json_object_get(earlier, path)) ||
+                            json_object_get(copying->kept, path) != NULL;
+        if (is_due && write_copy(copying, path) < 0)
             return error_set_errno(error, errno, "cannot write %.200s", path);
         if (is_new_writer)
             hand_over(copying, path);
@@ -429,6 +518,9 @@ static int update_directory(struct copying *copying, json_t *index, struct error
     buf_printf(&key, "%s:%s", copy->container.name, copy->sub_path);
     const json_t *last = json_object_get(versions, buf_text(&key));
     copying->files = json_object_get(index, "files");
+    if (!json_is_object(json_object_get(index, "kept")))
+        (void)json_object_set_new(index, "kept", json_object());
+    copying->kept = json_object_get(index, "kept");
     if (copy->image.layers_count > 0 && !json_equal(version, last) &&
         read_wanted(copying, error) < 0)
         return -1;

@@ -1,9 +1,10 @@
 /* Keeps a directory of a volume up to date with a set of files, as though a user edited them in
  * place (docs/adr/0224). Only what has changed in the set is written or deleted, and
- * never what a container has written (docs/adr/0280). */
+ * never what a container has written or opened for writing (docs/adr/0280). */
 #ifndef SHOAL_RUNTIME_STORAGE_FILE_COPY_H
 #define SHOAL_RUNTIME_STORAGE_FILE_COPY_H
 
+#include "base/buf.h"
 #include "seed.h"
 
 /* A directory in the volume's root. It has the index of the copied files, and the new versions
@@ -17,7 +18,8 @@ struct file_copy {
     struct seed seed;            /* The volume, and the /etc of the image. */
     /* Only the name and the user are set. That user owns the new files. */
     struct runtime_container container;
-    bool is_writer; /* The container's mount is writable. */
+    bool is_writer;   /* The container's mount is writable. */
+    struct buf *kept; /* Gets the first paths that were not updated, separated by commas. */
 };
 
 /* Does nothing if the last call for this container name and path had the same files. Blocks. Calls

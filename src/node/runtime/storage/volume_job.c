@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/kept_files.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "common/arena.h"
 #include "file_copy.h"
 #include "host_paths.h"
@@ -23,6 +25,7 @@ struct volume_job {
     size_t seeds_count, seeds_capacity;
     struct file_copy *copies;
     size_t copies_count, copies_capacity;
+    struct buf kept;
     gid_t group;
     const char *group_paths[RUNTIME_VOLUMES_MAX];
     size_t group_paths_count;
@@ -108,7 +111,8 @@ static void add_copies(struct volume_job *job, const struct runtime_container *c
                                              .user = copy_optional(job, container->user),
                                              .run_as_uid = container->run_as_uid,
                                              .run_as_gid = container->run_as_gid},
-                               .is_writer = !mount->read_only};
+                               .is_writer = !mount->read_only,
+                               .kept = &job->kept};
     }
 }
 
@@ -150,6 +154,13 @@ static void done(struct worker_job *worker_job, bool closing)
     struct volume_job *job = WORKER_JOB_OWNER(worker_job, struct volume_job);
     if (job->pod != NULL)
         job->pod->volume_job = NULL;
+    if (job->pod != NULL && job->kept.size_bytes > 0) {
+        snprintf(job->pod->warning, sizeof(job->pod->warning),
+                 KEPT_FILES_PREFIX " (new versions are in " FILE_COPY_STATE_NAME
+                                   "/skipped): %.140s",
+                 buf_text(&job->kept));
+        utf8_repair(job->pod->warning);
+    }
     if (job->pod != NULL && !closing)
         managed_pod_prepared(job->pod, job->epoch,
                              job->error.code != ERROR_NONE ? &job->error : NULL);
@@ -176,6 +187,7 @@ void volume_job_free(struct volume_job *job)
     if (job == NULL)
         return;
     arena_fini(&job->arena);
+    buf_fini(&job->kept);
     mem_free(job->seeds);
     mem_free(job->copies);
     mem_free(job);

@@ -3,8 +3,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
 #include "base/memory.h"
@@ -683,6 +685,52 @@ START_TEST(a_volume_follows_the_changes_of_its_files)
 }
 END_TEST
 
+static int open_in_volume(const char *name, int flags)
+{
+    fd_auto_t dir_fd = open(volume_dir, O_PATH | O_CLOEXEC);
+    return openat(dir_fd, name, flags | O_CLOEXEC, 0644);
+}
+
+#define COPY_STEP(number, files, script)                                                           \
+    run_copy_step(number, &(struct copy_step){"a", "", NULL, files, script})
+
+START_TEST(a_file_that_is_open_for_writing_stays)
+{
+    create_volume();
+    COPY_STEP(1, "log=1 gone=1 mapped=1 idle=1 read=1", "");
+    fd_auto_t log_fd = open_in_volume("log", O_WRONLY), gone_fd = open_in_volume("gone", O_WRONLY);
+    fd_auto_t new_fd = open_in_volume("new", O_WRONLY | O_CREAT);
+    fd_auto_t read_fd = open_in_volume("read", O_RDONLY);
+    int idle_fd = open_in_volume("idle", O_RDWR), mapped_fd = open_in_volume("mapped", O_RDWR);
+    char *mapped = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, mapped_fd, 0);
+    ck_assert(read_fd >= 0 && mapped != MAP_FAILED && close(mapped_fd) == 0);
+    COPY_STEP(2, "log=2 mapped=2 idle=2 read=2 new=2", IS("read", "2") IS("idle", "1"));
+    *mapped = 'x';
+    ck_assert_int_eq(write(log_fd, "x", 1) + write(gone_fd, "x", 1) + write(new_fd, "x", 1), 3);
+    ck_assert(munmap(mapped, 1) == 0 && close(idle_fd) == 0);
+    COPY_STEP(3, "log=2 mapped=2 idle=2 read=3 new=2",
+              IS("log", "x") IS("gone", "x") IS("mapped", "x") IS("new", "x")
+                  IS("idle", "2") "test ! -e .shoal-files/replaced-1 && ");
+}
+END_TEST
+
+/* Replaces the C library's function, to write to a file at the worst moment. */
+int renameat2(int from_fd, const char *from, int to_fd, const char *to, unsigned flags)
+{
+    fd_auto_t fd = strcmp(from, "raced") == 0 ? openat(from_fd, from, O_WRONLY | O_CLOEXEC) : -1;
+    (void)!write(fd, "mine", 4);
+    return (int)syscall(SYS_renameat2, from_fd, from, to_fd, to, flags);
+}
+
+START_TEST(a_write_during_the_replacement_is_not_lost)
+{
+    create_volume();
+    COPY_STEP(1, "raced=1", "");
+    COPY_STEP(2, "raced=2", IS("raced", "2"));
+    COPY_STEP(3, "", IS(".shoal-files/replaced-1", "mine") IS(".shoal-files/replaced-2", "mine"));
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/volumes");
@@ -710,6 +758,8 @@ static Suite *suite(void)
     tcase_add_test(c, pods_that_share_a_volume_see_one_seed);
     tcase_add_loop_test(c, a_volume_follows_the_changes_of_its_files, 0,
                         sizeof(copy_histories) / sizeof(copy_histories[0]));
+    tcase_add_test(c, a_file_that_is_open_for_writing_stays);
+    tcase_add_test(c, a_write_during_the_replacement_is_not_lost);
     suite_add_tcase(s, c);
     return s;
 }
