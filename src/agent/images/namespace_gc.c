@@ -72,6 +72,12 @@ static bool check_object(void *context, const struct store_object *object)
     return !search->found;
 }
 
+/* `shoal rollback` can bring back a Job or a removed service, which only such a ConfigMap names. */
+static bool check_project_revision(void *context, const struct core_object *object)
+{
+    return strstr(object->key, "-revision-") == NULL || check_text(context, object->body);
+}
+
 static bool has_tag(struct search *search, const char *namespace_name)
 {
     loaded_each_in(search->agent, namespace_name, check_tag, search);
@@ -84,10 +90,10 @@ static bool is_used(struct search *search, const char *namespace_name)
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT && !search->found; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (info->namespaced && !info->holds_data)
-            core_each_raw_object_after(search->agent->core,
-                                       model_key_prefix(info, namespace_name, prefix), "",
-                                       check_object, search);
+        if (info->namespaced && kind != MODEL_KIND_SECRET)
+            core_each_raw_object_after(
+                search->agent->core, model_key_prefix(info, namespace_name, prefix), "",
+                info->holds_data ? check_project_revision : check_object, search);
     }
     return search->found;
 }

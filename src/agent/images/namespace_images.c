@@ -178,7 +178,7 @@ static int check_limits(struct agent *agent, const char *namespace_name,
         return 0;
     return error_set(error, ERROR_LIMIT,
                      "namespace %s is limited to %d images with %d names and %u GiB in total; "
-                     "remove some with: shoal image rm -n %s IMAGE",
+                     "delete finished Jobs that use some, or run: shoal image rm -n %s IMAGE",
                      namespace_name, NAMESPACE_IMAGES_COUNT_MAX, NAMESPACE_IMAGES_TAGS_MAX,
                      (unsigned int)(NAMESPACE_IMAGES_BYTES_MAX >> 30), namespace_name);
 }
