@@ -3,6 +3,7 @@
 #ifndef SHOAL_IMAGE_LOAD_BUNDLE_H
 #define SHOAL_IMAGE_LOAD_BUNDLE_H
 
+#include <jansson.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -38,6 +39,9 @@ struct bundle {
     uint32_t files_max;
     uint64_t bytes, bytes_max;
     struct bundle_files files;
+    /* For a tenant, the digests of the stored blobs that the archive may use. Without this limit,
+     * it could read any layer by naming its digest. NULL for others. Not owned. */
+    const json_t *own_blobs;
 };
 
 void bundle_init(struct bundle *bundle, int dir_fd, const struct image_limits *limits);
@@ -47,6 +51,11 @@ void bundle_fini(struct bundle *bundle);
  * name. */
 int bundle_add_archive(struct bundle *bundle, int fd, const struct image_limits *limits,
                        const atomic_bool *cancelled, struct error *error);
+
+/* Adds the blobs that "delta.json" describes, if there is such a file. It has an array for each, of
+ * [DIGEST, OFFSET, SIZE]: a range of one of `own_blobs`, or of the file "delta" if DIGEST is "". */
+int bundle_apply_delta(struct bundle *bundle, int blobs_fd, const atomic_bool *cancelled,
+                       struct error *error);
 
 /* Finds a file, following up to 8 links. Returns NULL if there is none. */
 const struct bundle_file *bundle_find(const struct bundle *bundle, const char *name);

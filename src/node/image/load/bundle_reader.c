@@ -4,12 +4,19 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "base/memory.h"
+#include "base/json_foreach.h"
+#include "base/memory_auto.h"
+#include "base/minmax.h"
 #include "bundle_internal.h"
 #include "files.h"
+#include "format/json.h"
 #include "image/digest.h"
 #include "os/file.h"
+#include "os/space.h"
+
+#define DELTA_PIECE_BYTES ((size_t)64 << 10)
 
 /* A file being copied into the temporary directory. */
 struct copy {
@@ -67,13 +74,17 @@ static int check_blob(const char *name, const char *digest, struct error *error)
     return 0;
 }
 
+/* A file without a `name` is named after its digest. */
 static int copy_end(struct bundle *bundle, struct copy *copy, const char *name, struct error *error)
 {
     struct bundle_file *file = MEM_NEW(struct bundle_file);
-    file->name = mem_strdup(name);
+    char blob[sizeof("blobs/") + IMAGE_DIGEST_BYTES_MAX];
     file->number = copy->number;
     file->size_bytes = copy->size_bytes;
     digest_take(copy->digest, file->digest);
+    (void)snprintf(blob, sizeof(blob), "blobs/sha256/%.64s", digest_hex(file->digest));
+    name = name != NULL ? name : blob;
+    file->name = mem_strdup(name);
     /* The bundle takes ownership of the file, even if the digest check below fails. */
     bundle_put(bundle, file);
     return check_blob(name, file->digest, error);
@@ -178,4 +189,62 @@ int bundle_add_archive(struct bundle *bundle, int fd, const struct image_limits 
         result = add_entries(bundle, &worker.channel, error);
     worker_stop(&worker);
     return result < 0 ? error_prefix(error, "image archive") : 0;
+}
+
+/* ---- Deltas */
+
+static int open_range(const struct bundle *bundle, int blobs_fd, const char *digest)
+{
+    const struct bundle_file *data = bundle_find(bundle, "delta");
+    if (json_object_get(bundle->own_blobs, digest) != NULL)
+        return files_open_beneath(blobs_fd, digest_hex(digest), O_RDONLY, 0);
+    return digest[0] == '\0' && data != NULL ? bundle_open(bundle, data, &ERROR_INIT) : -1;
+}
+
+static int add_range(struct bundle *bundle, struct copy *copy, json_t *range, int blobs_fd,
+                     const atomic_bool *cancelled, struct error *error)
+{
+    const char *digest = NULL;
+    json_int_t offset = 0, left = 0;
+    struct space disk;
+    if (json_unpack(range, "[s, I, I]", &digest, &offset, &left) < 0 || offset < 0 || left < 0)
+        return error_set(error, ERROR_CORRUPT, "delta.json has an invalid range");
+    fd_auto_t fd = open_range(bundle, blobs_fd, digest);
+    MEM_AUTO char *piece = mem_realloc(NULL, 1, DELTA_PIECE_BYTES);
+    for (ssize_t size; left > 0; offset += size, left -= size) {
+        if (cancelled != NULL && atomic_load(cancelled))
+            return error_set(error, ERROR_UNAVAILABLE, "the load was canceled");
+        if ((size = pread(fd, piece, min_u64((uint64_t)left, DELTA_PIECE_BYTES), offset)) <= 0)
+            return error_set(error, ERROR_CORRUPT, "a range of delta.json is missing");
+        /* A few bytes of a request must not fill the disk. */
+        if (space_of_fd(copy->fd, &disk) == 0 &&
+            !space_keeps_bytes(&disk, SPACE_PODS, copy->size_bytes))
+            return error_set_errno(error, ENOSPC, "cannot store the layer");
+        if (copy_add(bundle, copy, piece, (size_t)size, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int bundle_apply_delta(struct bundle *bundle, int blobs_fd, const atomic_bool *cancelled,
+                       struct error *error)
+{
+    buf_auto_t text = BUF_INIT;
+    const struct bundle_file *file = bundle_find(bundle, "delta.json");
+    int result = 0;
+    if (file != NULL && (bundle_read(bundle, file, &text, error) < 0 ||
+                         json_check_values(buf_text(&text), text.size_bytes, error) < 0))
+        return -1;
+    json_auto_t *blobs = json_loads(buf_text(&text), 0, NULL);
+    for (size_t i = 0; result == 0 && i < json_array_size(blobs); i++) {
+        struct copy copy = {.fd = -1};
+        result = copy_begin(bundle, &copy, error);
+        JSON_ARRAY_FOREACH (range, json_array_get(blobs, i))
+            if (result == 0)
+                result = add_range(bundle, &copy, range, blobs_fd, cancelled, error);
+        if (result == 0)
+            result = copy_end(bundle, &copy, NULL, error);
+        copy_fini(&copy);
+    }
+    return result;
 }

@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "files.h"
 #include "image/digest.h"
-#include "image/namespace.h"
 #include "store/layer_check.h"
 #include "store/layer_fixup.h"
 #include "store/store_internal.h"
@@ -119,30 +118,11 @@ static bool is_intact(const struct commit *commit, const struct layer_info *info
     return layer_check(fd, info->size_bytes, IMAGE_CHECK_ALL, commit->options->cancelled);
 }
 
-/* Without this check, a tenant could read any stored layer by naming its digest. */
-static bool may_omit(const struct commit *commit, const struct plan_layer *layer)
-{
-    char name[IMAGE_REFERENCE_BYTES_MAX];
-    const char *namespace_name = commit->options->namespace_name;
-    if (namespace_name == NULL || commit->options->is_trusted)
-        return true;
-    for (size_t i = 0; i < commit->store->index.count; i++) {
-        const struct index_image *image = &commit->store->index.items[i];
-        if (!image_strings_contain(
-                &image->references,
-                image_namespace_name(namespace_name, image->manifest_digest, name)))
-            continue;
-        for (size_t j = 0; j < image->blobs_count; j++)
-            if (strcmp(image->blobs[j].digest, layer->digest) == 0)
-                return true;
-    }
-    return false;
-}
-
 static int prepare_layer(struct commit *commit, const struct plan_layer *layer, struct error *error)
 {
     struct commit_layer entry = {.is_new = false};
-    if (layer->file == NULL && !may_omit(commit, layer))
+    if (layer->file == NULL && commit->bundle->own_blobs != NULL &&
+        json_object_get(commit->bundle->own_blobs, layer->digest) == NULL)
         return error_set(error, ERROR_CORRUPT,
                          "the archive is truncated or incomplete: layer %s is missing",
                          layer->digest);

@@ -6,9 +6,11 @@
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
+#include "image/namespace.h"
 #include "os/file.h"
 #include "os/thread.h"
 #include "store/store_internal.h"
+#include "string_list.h"
 
 void image_load_result_fini(struct image_load_result *result)
 {
@@ -76,6 +78,24 @@ static void extract(struct image_load *load, int fd)
                                               load->options.cancelled, &load->extract_error);
 }
 
+/* Returns a new set of the digests of the blobs that the images of a namespace have. */
+static json_t *list_own_blobs(struct image_store *store, const char *namespace_name)
+{
+    char name[IMAGE_REFERENCE_BYTES_MAX];
+    json_t *digests = json_object();
+    pthread_mutex_lock(&store->slow);
+    for (size_t i = 0; i < store->index.count; i++) {
+        const struct index_image *image = &store->index.items[i];
+        if (image_strings_contain(
+                &image->references,
+                image_namespace_name(namespace_name, image->manifest_digest, name)))
+            for (size_t j = 0; j < image->blobs_count; j++)
+                (void)json_object_set_new(digests, image->blobs[j].digest, json_true());
+    }
+    pthread_mutex_unlock(&store->slow);
+    return digests;
+}
+
 static int add_images(struct image_load *load, struct image_load_result *ret_result,
                       struct error *error)
 {
@@ -87,6 +107,13 @@ static int add_images(struct image_load *load, struct image_load_result *ret_res
         *error = load->extract_error;
         return -1;
     }
+    json_auto_t *own_blobs = options->namespace_name != NULL && !options->is_trusted
+                                 ? list_own_blobs(load->store, options->namespace_name)
+                                 : NULL;
+    bundle->own_blobs = own_blobs;
+    if (own_blobs != NULL &&
+        bundle_apply_delta(bundle, load->store->blobs_fd, options->cancelled, error) < 0)
+        return -1;
     int verdict = plan_create(bundle, options, &plan, &result.warnings, error);
     if (verdict == 0 && options->namespace_name != NULL)
         verdict = plan_assign_namespace(bundle, &plan, options, &result.references, error);

@@ -39,7 +39,7 @@ struct image_load_options store_options(const struct image_load_options *options
     struct image_limits *limits = &full.limits;
     limits->archive_bytes_max = or_default(limits->archive_bytes_max, (uint64_t)32 << 30);
     limits->unpacked_bytes_max = or_default(limits->unpacked_bytes_max, (uint64_t)64 << 30);
-    limits->file_bytes_max = or_default(limits->file_bytes_max, (uint64_t)16 << 30);
+    limits->file_bytes_max = or_default(limits->file_bytes_max, (uint64_t)32 << 30);
     limits->archive_entries_max = or_default32(limits->archive_entries_max, 16384);
     limits->layer_entries_max = or_default32(limits->layer_entries_max, 2000000);
     limits->compression_ratio_max = or_default32(limits->compression_ratio_max, 1000);

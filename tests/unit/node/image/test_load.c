@@ -289,6 +289,46 @@ START_TEST(a_namespace_gets_an_image_of_its_own)
 }
 END_TEST
 
+START_TEST(a_delta_reads_only_the_blobs_of_its_namespace)
+{
+    static const struct {
+        const char *namespace_name, *digest, *offset, *error;
+    } cases[] = {{"shop", NULL, "0", NULL},
+                 {"thief", NULL, "0", "delta.json is missing"},
+                 {"shop", "sha256:../../index.json", "0", "delta.json is missing"},
+                 {"shop", NULL, "9223372036854775807", "delta.json is missing"},
+                 {"shop", NULL, "-1", "invalid range"},
+                 {"shop", NULL, "1", "incomplete"}};
+    struct image_store *store = fixture_store();
+    struct parcel first = {.count = 0}, second = {.count = 0};
+    struct image_load_result result;
+    char name[96];
+    buf_auto_t old = MAKE_TAR(FILE_OF("f", "old")), new = MAKE_TAR(FILE_OF("f", "new"));
+    struct recipe recipe = {.layers = &old, .layers_count = 1, .full_name = "localhost/files:1"};
+    const struct made made = oci_layout(&first, &recipe);
+    buf_auto_t whole = parcel_tar(&first), text = BUF_INIT;
+    image_free(load_into(store, &whole, "shop"));
+    recipe.layers = &new;
+    const struct made next = oci_layout(&second, &recipe);
+    blob_name(next.layer_blob, name);
+    parcel_drop(&second, name);
+    buf_printf(&text, "[[[\"%s\", %s, 512], [\"\", 0, %zu]]]",
+               cases[_i].digest != NULL ? cases[_i].digest : made.layer_blob, cases[_i].offset,
+               new.size_bytes - 512);
+    parcel_add(&second, "delta.json", text.data, text.size_bytes);
+    parcel_add(&second, "delta", new.data + 512, new.size_bytes - 512);
+    buf_auto_t delta = parcel_tar(&second);
+    const struct image_load_options options = {.namespace_name = cases[_i].namespace_name};
+    if (cases[_i].error == NULL)
+        image_free(load_into(store, &delta, "shop"));
+    else
+        expect_error(load_bytes(store, &delta, &options, &result), ERROR_CORRUPT, cases[_i].error);
+    image_store_close(store);
+    parcel_fini(&first);
+    parcel_fini(&second);
+}
+END_TEST
+
 START_TEST(names_come_from_the_archive_or_the_option)
 {
     static const struct {
@@ -627,6 +667,7 @@ int main(void)
     tcase_add_test(cases, a_link_cannot_smuggle_in_files);
     tcase_add_test(cases, stored_layers_may_be_omitted);
     tcase_add_test(cases, a_namespace_gets_an_image_of_its_own);
+    tcase_add_loop_test(cases, a_delta_reads_only_the_blobs_of_its_namespace, 0, 6);
     tcase_add_test(cases, names_come_from_the_archive_or_the_option);
     tcase_add_test(cases, an_image_without_a_name_is_kept_under_its_id);
     tcase_add_test(cases, the_platform_is_chosen_from_an_index);

@@ -38,7 +38,7 @@ struct image_limits {
     /* Archive size, both compressed and decompressed. Default: 32 GiB. */
     uint64_t archive_bytes_max;
     uint64_t unpacked_bytes_max;  /* Total file size of all layers of one load. Default: 64 GiB. */
-    uint64_t file_bytes_max;      /* Apparent size of one file in a layer. Default: 16 GiB. */
+    uint64_t file_bytes_max;      /* Apparent size of one file in a layer. Default: 32 GiB. */
     uint32_t archive_entries_max; /* Files in the outer archive. Default: 16,384. */
     uint32_t layer_entries_max;   /* Files in one layer. Default: 2,000,000. */
     /* Decompressed size divided by compressed size, checked after 64 MiB of output. Default:
