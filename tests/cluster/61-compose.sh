@@ -272,7 +272,7 @@ YAML
 }
 
 case_up_uploads_large_directories() {
-    local dir before
+    local dir before said
     given_disposable_cluster
     compose_write big <<'YAML'
 services:
@@ -287,6 +287,7 @@ YAML
     ln -s /bin "$dir/models/link"
     cp -a "$dir/models" "$dir/work"
     head -c 17000000 /dev/urandom >"$dir/models/part"
+    head -c 4000000 /dev/urandom | split -b 20000 - "$dir/models/x"
     compose_run big up
     compose_run big exec deployment/reader -- sh -ec 'test -s /a -a -x /m/sub/run -a -L /m/link -a -d /m/sub/empty'
     compose_run big exec deployment/writer -- sh -ec 'test -x /w/sub/run -a -L /w/link; echo mine >>/w/a.gguf'
@@ -295,7 +296,13 @@ YAML
     expect_equal "the pods" "$before" "$(compose_pod reader && compose_pod writer)"
     echo 2 | tee -a "$dir/work/a.gguf" | tee "$dir"/{models,work}/sub/edited >/dev/null
     rm "$dir"/{models,work}/sub/gone
-    expect_match "the changes" 'models: sent [0-9.]+ ?[kK]' "$(compose_run big up 2>&1)"
+    mv "$dir/models/"{part,renamed}
+    echo 2 | tee "$dir/models/xa"? >/dev/null
+    said=$(compose_run big up 2>&1)
+    expect_match "the changes" 'models: sent [0-9]{1,2}Ki' "$said"
+    expect_match "the warning" 'service writer: Kept files .*: a.gguf' "$said"
+    expect_equal "the files" "$(cat "$dir/models/"{renamed,x??} | md5sum)" \
+        "$(compose_run big exec deployment/reader -- sh -c 'ls -A /m | grep git; cat /m/renamed /m/x?? | md5sum')"
     compose_run big exec deployment/reader -- sh -ec 'grep 2 /m/sub/edited; test ! -e /m/sub/gone'
     compose_run big exec deployment/writer -- sh -ec 'grep 2 /w/sub/edited; test ! -e /w/sub/gone; tail -c 5 /w/a.gguf | grep mine'
     compose_run big rollback
@@ -309,4 +316,19 @@ YAML
     rm "$dir/models/app.db"
     compose_run big up --wait=false
     expect_match "the volume" hostPath "$(compose_run big get deployment host -o 'jsonpath={.spec.template.spec.volumes}')"
+}
+
+# Removing a tag collects its image at once, unless something needs it.
+case_a_project_revision_keeps_its_upload() {
+    local reference
+    given_disposable_cluster
+    compose_write old <<<"services: {gone: {SLEEPER, volumes: ['./f:/f:ro']}}"
+    head -c 600000 /dev/urandom >"$MACHINES_DIR/shared/old/f"
+    compose_run old up
+    reference=$(compose_run old get deployment gone -o 'jsonpath={.spec.template.spec.volumes[0].image.reference}')
+    compose_run old delete deployment gone --cascade=foreground
+    await_no_pods m1
+    sleep 3 # The workload's own revisions are collected after it.
+    compose_run old image rm -n default "${reference%@*}"
+    expect_match "the images" "${reference: -64:12}" "$(compose_run old image list -n default)"
 }

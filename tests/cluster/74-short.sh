@@ -79,6 +79,8 @@ case_one_command_trains_on_two_nodes() {
     wait "$client" || fail "the run failed: $(<"$log")"
     expect_equal "the lines of the ranks" 2 "$(grep -c 'rank [01]/2\*2 2000000' "$log")"
     expect_equal "the results" 'rank 1/2*2 2000000' "$(_short run --volume results-train-1:/r "$image" cat /r/out)"
+    echo >>"$context/data"
+    expect_match "the changes" 'sent [0-9]{2}Ki.*2000001' "$(_short run --nodes 1 --image "$image" -- sh -c 'wc -c <data' 2>&1)"
 
     expect_fail 7 _short run --nodes 2 --no-upload --image "$image" -- \
         sh -c '[ $RANK = 0 ] || { echo broken; exit 7; }; trap "exit 1" TERM; sleep 999 & wait'

@@ -17,22 +17,32 @@
 #include "os/platform.h"
 #include "os/thread.h"
 #include "output/output.h"
+#include "upload_chunks.h"
 #include "upload_layers.h"
 
 #define UPLOAD_TYPE "application/vnd.oci.image."
 /* These limits keep the parts within the node's build cache. */
-#define PART_BYTES_MIN  ((uint64_t)16 << 20)
-#define PARTS_MAX       16
-#define PARTS_BYTES_MAX ((uint64_t)8 << 30)
+#define PART_BYTES_MIN   ((uint64_t)16 << 20)
+#define PARTS_MAX        16
+#define PARTS_BYTES_MAX  ((uint64_t)8 << 30)
+#define DELTA_RANGES_MAX 16000 /* A node reads 65,536 JSON values. */
+/* The bottom layer lists the chunks of the others, in a whiteout, which pods do not see. */
+#define LISTING_LAYER        UPLOAD_LAYERS_MAX
+#define LISTING_OFFSET_BYTES 512
+#define LISTING_BYTES_MAX    ((size_t)16 << 20)
 
 /* One OCI archive. */
 struct shipment {
     const struct images_scope *scope;
     const struct upload_files *files;
-    const json_t *indexes; /* Maps the digests of layers to their numbers in `files`. */
+    struct buf *listings; /* For each layer, by its number. */
+    struct stored_chunks stored;
+    json_t *indexes; /* Maps the digests of layers to their numbers in `files`. */
     const char *name;
     const json_t *layers;   /* The descriptors of the image's layers. */
     const json_t *included; /* Those that the archive contains. May be NULL. */
+    const char *delta;      /* If not NULL, it contains them as this "delta.json". */
+    uint64_t new_bytes;     /* The size of the chunks that the delta adds. */
     int fd;
     struct error error;
 };
@@ -42,11 +52,15 @@ struct shipment {
 struct measure {
     crypto_hash_sha256_state state;
     uint64_t size_bytes;
+    struct buf *listing; /* May be NULL. */
 };
 
 static int measure_add(void *user, const void *data, size_t size_bytes)
 {
     struct measure *measure = user;
+    const struct chunk_id id = chunk_id_of(data, size_bytes);
+    if (measure->listing != NULL && size_bytes > 0)
+        buf_append(measure->listing, &id, sizeof(id));
     measure->size_bytes += size_bytes;
     return crypto_hash_sha256_update(&measure->state, data, size_bytes);
 }
@@ -61,22 +75,47 @@ static json_t *measure_describe(struct measure *measure, const char *type)
                      (json_int_t)measure->size_bytes);
 }
 
-static int describe_layers(const struct upload_files *files, json_t *layers, json_t *indexes,
-                           struct error *error)
+static int pack_upload_layer(const struct shipment *shipment, size_t number, tar_sink_fn *sink,
+                             void *user, struct error *error)
 {
-    for (size_t i = 0; i < UPLOAD_LAYERS_MAX; i++) {
-        struct measure measure = {.size_bytes = 0};
-        if (!files->has_layer[i])
+    if (number != LISTING_LAYER)
+        return upload_files_pack(shipment->files, number, sink, user, error);
+    buf_auto_t all = {.limit_bytes = LISTING_BYTES_MAX};
+    for (size_t i = 0; i < LISTING_LAYER; i++)
+        buf_append_bytes(&all, bytes_of_buf(&shipment->listings[i]));
+    struct tar_writer *writer = tar_writer_new(sink, user);
+    const struct tar_member member = {
+        .type = TAR_FILE, .path = ".wh..git", .size_bytes = all.size_bytes};
+    const bool is_written = tar_writer_begin(writer, &member, error) == 0 &&
+                            tar_writer_write(writer, all.data, all.size_bytes, error) == 0 &&
+                            tar_writer_finish(writer, error) == 0;
+    tar_writer_free(writer);
+    return is_written ? 0 : -1;
+}
+
+static int describe_layers(const struct shipment *shipment, json_t *layers, struct error *error)
+{
+    for (size_t i = 0; i <= LISTING_LAYER; i++) {
+        struct measure measure = {.listing = &shipment->listings[i]};
+        if (i != LISTING_LAYER && !shipment->files->has_layer[i])
             continue;
+        buf_init(measure.listing, LISTING_BYTES_MAX);
         (void)crypto_hash_sha256_init(&measure.state);
-        if (upload_files_pack(files, i, measure_add, &measure, error) < 0)
+        if (pack_upload_layer(shipment, i, measure_add, &measure, error) < 0)
             return -1;
         json_t *layer = measure_describe(&measure, UPLOAD_TYPE "layer.v1.tar");
-        (void)json_object_set_new(indexes, field_text(layer, "digest"),
+        (void)json_object_set_new(shipment->indexes, field_text(layer, "digest"),
                                   json_integer((json_int_t)i));
-        (void)json_array_append_new(layers, layer);
+        (void)json_array_insert_new(layers, i == LISTING_LAYER ? 0 : json_array_size(layers),
+                                    layer);
     }
     return 0;
+}
+
+static size_t number_of_layer(const struct shipment *shipment, const json_t *layer)
+{
+    return (size_t)json_integer_value(
+        json_object_get(shipment->indexes, field_text(layer, "digest")));
 }
 
 static json_t *blob_path_of(const json_t *descriptor)
@@ -117,19 +156,29 @@ static json_t *describe_shipment(const struct shipment *shipment, json_t *texts)
 /* ---- One archive. A thread writes it, because the client pulls the body of a request. */
 
 struct nested {
+    const struct shipment *shipment;
     struct tar_writer *writer;
-    uint64_t left_bytes;
+    struct bytes expected; /* The rest of the layer's listing. */
+    bool has_changed;
 };
 
 static int write_nested(void *user, const void *data, size_t size_bytes)
 {
     struct nested *nested = user;
-    if (size_bytes > nested->left_bytes ||
-        tar_writer_write(nested->writer, data, size_bytes, &ERROR_INIT) < 0) {
+    const struct chunk_id id = chunk_id_of(data, size_bytes);
+    if (size_bytes == 0)
+        return 0;
+    nested->has_changed = nested->expected.size_bytes < sizeof(id) ||
+                          memcmp(nested->expected.data, &id, sizeof(id)) != 0;
+    const bool is_stored = nested->shipment->delta != NULL &&
+                           stored_chunks_find(&nested->shipment->stored, &id) != NULL;
+    if (nested->has_changed ||
+        (!is_stored && tar_writer_write(nested->writer, data, size_bytes, &ERROR_INIT) < 0)) {
         errno = EIO;
         return -1;
     }
-    nested->left_bytes -= size_bytes;
+    nested->expected.data += sizeof(id);
+    nested->expected.size_bytes -= sizeof(id);
     return 0;
 }
 
@@ -137,15 +186,21 @@ static int ship_layer(const struct shipment *shipment, const json_t *layer,
                       struct tar_writer *writer, struct error *error)
 {
     json_auto_t *path = blob_path_of(layer);
-    struct nested nested = {writer, (uint64_t)field_number(layer, "size", 0)};
-    const struct tar_member member = {
-        .type = TAR_FILE, .path = json_text(path), .size_bytes = nested.left_bytes};
-    const json_t *index = json_object_get(shipment->indexes, field_text(layer, "digest"));
-    if (tar_writer_begin(writer, &member, error) < 0 ||
-        upload_files_pack(shipment->files, (size_t)json_integer_value(index), write_nested, &nested,
-                          error) < 0)
+    const size_t number = number_of_layer(shipment, layer);
+    struct nested nested = {shipment, writer, bytes_of_buf(&shipment->listings[number]), false};
+    const struct tar_member member = {.type = TAR_FILE,
+                                      .path = json_text(path),
+                                      .size_bytes = (uint64_t)field_number(layer, "size", 0)};
+    if (shipment->delta == NULL && tar_writer_begin(writer, &member, error) < 0)
         return -1;
-    return nested.left_bytes == 0 ? 0 : error_set(error, ERROR_CONFLICT, "it changed meanwhile");
+    struct error cause = ERROR_INIT;
+    if (pack_upload_layer(shipment, number, write_nested, &nested, &cause) < 0 &&
+        !nested.has_changed)
+        return error_set(error, cause.code, "%s", cause.message);
+    return nested.expected.size_bytes == 0 && !nested.has_changed
+               ? 0
+               : error_set(error, ERROR_CONFLICT, "%.*s changed meanwhile; try again",
+                           (int)strcspn(cause.message, ":"), cause.message);
 }
 
 static int write_shipment(const struct shipment *shipment, struct tar_writer *writer,
@@ -154,6 +209,12 @@ static int write_shipment(const struct shipment *shipment, struct tar_writer *wr
     json_auto_t *texts = json_object(), *image = describe_shipment(shipment, texts);
     (void)json_object_set_new(image, "annotations",
                               json_pack("{s:s}", "io.containerd.image.name", shipment->name));
+    const struct tar_member data = {
+        .type = TAR_FILE, .path = "delta", .size_bytes = shipment->new_bytes};
+    if (shipment->delta != NULL &&
+        (tar_writer_add_text(writer, "delta.json", shipment->delta, error) < 0 ||
+         tar_writer_begin(writer, &data, error) < 0))
+        return -1;
     JSON_ARRAY_FOREACH (layer, shipment->included)
         if (ship_layer(shipment, layer, writer, error) < 0)
             return -1;
@@ -207,14 +268,47 @@ static uint64_t layers_bytes(const json_t *layers)
     return size_bytes;
 }
 
-/* Sends the layers only if the node rejects the image without them. */
+/* Sends the layers as a delta if that saves a tenth of their size. */
+static int ship_delta(struct shipment shipment, const json_t *layers, uint64_t *sent_bytes,
+                      struct error *error)
+{
+    json_auto_t *blobs = json_array();
+    size_t ranges_count = 0;
+    JSON_ARRAY_FOREACH (layer, layers) {
+        const struct buf *listing = &shipment.listings[number_of_layer(&shipment, layer)];
+        json_t *ranges =
+            stored_chunks_ranges(&shipment.stored, bytes_of_buf(listing), &shipment.new_bytes);
+        ranges_count += json_array_size(ranges);
+        (void)json_array_append_new(blobs, ranges);
+    }
+    MEM_AUTO char *text = json_dumps(blobs, JSON_COMPACT);
+    const uint64_t delta_bytes = shipment.new_bytes + strlen(text);
+    if (ranges_count <= DELTA_RANGES_MAX && delta_bytes < layers_bytes(layers) / 10 * 9)
+        shipment.delta = text;
+    *sent_bytes += shipment.delta != NULL ? delta_bytes : layers_bytes(layers);
+    return ship(shipment, layers, error);
+}
+
+/* Clears the error if more data would help. It would not after a quota or a full disk. */
+static bool needs_more_data(struct error *error)
+{
+    if (strstr(error->message, " is missing") == NULL)
+        return false;
+    *error = ERROR_INIT;
+    return true;
+}
+
+/* Sends no layer, then the changes, and then all, in case the node has lost what it had. */
 static int ship_if_missing(struct shipment shipment, const json_t *layers, uint64_t *sent_bytes,
                            struct error *error)
 {
-    if (ship(shipment, NULL, &ERROR_INIT) == 0)
-        return 0;
-    *sent_bytes += layers_bytes(layers);
-    return ship(shipment, layers, error);
+    int result = ship(shipment, NULL, error);
+    if (result < 0 && needs_more_data(error))
+        result = ship_delta(shipment, layers, sent_bytes, error);
+    if (result == 0 || !needs_more_data(error))
+        return result;
+    *sent_bytes += layers_bytes(shipment.layers);
+    return ship(shipment, shipment.layers, error);
 }
 
 /* The node keeps each complete part, so the next attempt resumes after it. */
@@ -239,31 +333,45 @@ static int ship_in_parts(struct shipment whole, const json_t *missing, uint64_t 
     return ship_if_missing(whole, rest, sent_bytes, error);
 }
 
-/* Returns a new array of the layers that the last upload lacks. Reading its manifest brings it to
- * the node that responds. If it is lost, everything is missing. */
-static json_t *find_missing_layers(const struct shipment *shipment)
+/* Returns the new manifest of the last upload, or NULL. Reading it brings that upload to the node
+ * that responds. */
+static json_t *read_last_upload(struct shipment *shipment)
 {
     buf_auto_t text = BUF_INIT, path = BUF_INIT, tag = BUF_INIT;
     json_auto_t *list = NULL;
-    json_t *missing = json_array();
+    struct client_response response;
     images_path(shipment->scope, &path);
     buf_printf(&tag, "%s:latest", shipment->name);
     (void)client_get(shipment->scope->client, buf_text(&path), &list, &ERROR_INIT);
     JSON_ARRAY_FOREACH (image, field_at(list, "items"))
         if (strstr(field_text(image, "references"), buf_text(&tag)) != NULL)
             (void)images_get_manifest(shipment->scope, buf_text(&tag), &text, &ERROR_INIT);
-    json_auto_t *last = json_loads(buf_text(&text), 0, NULL);
+    json_t *last = json_loads(buf_text(&text), 0, NULL);
+    const json_t *layers = field_at(last, "layers"), *bottom = json_array_get(layers, 0);
+    const uint64_t size_bytes = (uint64_t)field_number(bottom, "size", 0);
+    buf_clear(&path);
+    images_blob_path(shipment->scope, buf_text(&tag), field_text(bottom, "digest"), size_bytes,
+                     &path);
+    const struct client_request request = {.method = "GET", .path = buf_text(&path)};
+    if (bottom == NULL || size_bytes > LISTING_BYTES_MAX || json_equal(layers, shipment->layers) ||
+        client_fetch(shipment->scope->client, &request, &response, &ERROR_INIT) < 0)
+        return last;
+    if (response.body.size_bytes > LISTING_OFFSET_BYTES)
+        shipment->stored = stored_chunks_read(
+            layers, (struct bytes){response.body.data + LISTING_OFFSET_BYTES,
+                                   response.body.size_bytes - LISTING_OFFSET_BYTES});
+    client_response_fini(&response);
+    return last;
+}
+
+static int ship_changes(struct shipment *shipment, struct error *error)
+{
+    char sent[MODEL_AMOUNT_TEXT_BYTES_MAX], size[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    json_auto_t *last = read_last_upload(shipment), *missing = json_array();
+    uint64_t sent_bytes = 0;
     JSON_ARRAY_FOREACH (layer, shipment->layers)
         if (field_find(field_at(last, "layers"), "digest", field_text(layer, "digest")) == NULL)
             (void)json_array_append(missing, layer);
-    return missing;
-}
-
-static int ship_changes(const struct shipment *shipment, struct error *error)
-{
-    char sent[MODEL_AMOUNT_TEXT_BYTES_MAX], size[MODEL_AMOUNT_TEXT_BYTES_MAX];
-    json_auto_t *missing = find_missing_layers(shipment);
-    uint64_t sent_bytes = 0;
     if (ship_in_parts(*shipment, missing, &sent_bytes, error) < 0)
         return -1;
     if (sent_bytes > 0)
@@ -278,18 +386,23 @@ int images_upload(const struct images_scope *scope, const struct upload_request 
 {
     struct upload_files files = {.request = request};
     json_auto_t *layers = json_array(), *indexes = json_object(), *texts = json_object();
-    const struct shipment shipment = {.scope = scope,
-                                      .files = &files,
-                                      .indexes = indexes,
-                                      .name = request->name,
-                                      .layers = layers};
+    struct buf listings[LISTING_LAYER + 1] = {{.data = NULL}};
+    struct shipment shipment = {.scope = scope,
+                                .listings = listings,
+                                .files = &files,
+                                .indexes = indexes,
+                                .name = request->name,
+                                .layers = layers};
     output_progress(scope->cli, "%s: looking for changes", request->path);
     int result =
-        upload_files_list(&files, error) < 0 ? -1 : describe_layers(&files, layers, indexes, error);
+        upload_files_list(&files, error) < 0 ? -1 : describe_layers(&shipment, layers, error);
     output_progress_end(scope->cli);
     if (result == 0 && !request->is_dry_run)
         result = ship_changes(&shipment, error);
     upload_files_fini(&files);
+    mem_free(shipment.stored.items);
+    for (size_t i = 0; i <= LISTING_LAYER; i++)
+        buf_fini(&listings[i]);
     if (result < 0)
         return error_prefix(error, "cannot upload %s", request->path);
     json_auto_t *image = describe_shipment(&shipment, texts);

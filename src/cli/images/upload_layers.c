@@ -9,8 +9,10 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
+#include "base/utf8.h"
 #include "compose/project.h"
 #include "os/file.h"
 
@@ -21,8 +23,13 @@
 static int add_upload_entry(struct upload_files *files, const char *path, const struct stat *info,
                             struct error *error)
 {
-    if (files->count == COMPOSE_UPLOAD_FILES_MAX)
-        return error_set(error, ERROR_LIMIT, "it has more than %d files", COMPOSE_UPLOAD_FILES_MAX);
+    files->size_bytes += (uint64_t)info->st_size;
+    if (files->count == COMPOSE_UPLOAD_FILES_MAX ||
+        files->size_bytes > (uint64_t)COMPOSE_UPLOAD_GIB_MAX << 30)
+        return error_set(error, ERROR_LIMIT, "it has more than %d files or %d GiB",
+                         COMPOSE_UPLOAD_FILES_MAX, COMPOSE_UPLOAD_GIB_MAX);
+    if (utf8_valid_bytes(bytes_of_string(path)) < strlen(path))
+        return error_set(error, ERROR_INVALID, "%s: the name is not UTF-8", path);
     MEM_GROW(files->entries, files->count, files->capacity);
     files->entries[files->count++] =
         (struct upload_entry){.path = mem_strdup(path),

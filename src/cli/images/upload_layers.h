@@ -19,6 +19,7 @@ struct upload_files {
     bool is_directory;
     struct upload_entry *entries; /* Sorted by path. The only directories are the empty ones. */
     size_t count, capacity;
+    uint64_t size_bytes;
     bool has_layer[UPLOAD_LAYERS_MAX];
 };
 

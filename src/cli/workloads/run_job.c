@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
@@ -76,13 +77,21 @@ static void default_variable(json_t *pod, const char *name, const char *value)
                   json_pack("{s:s, s:s}", "name", name, "value", value));
 }
 
+/* Each directory has its own tag, so that it is compared with its own last upload. */
+static json_t *name_upload(void)
+{
+    MEM_AUTO char *here = realpath(".", NULL);
+    const char *name = here != NULL ? strrchr(here, '/') : "";
+    return json_sprintf(FILES_IMAGE "-%08x", (unsigned)hash64(name, strlen(name), 0));
+}
+
 /* An image volume is read-only, but programs expect to write to their directory. */
 static void add_workspace(struct job_run *job, json_t *pod)
 {
     json_t *spec = field_at(pod, "spec"), *container = main_container(pod);
     json_t *resources = json_deep_copy(field_at(container, "resources"));
     (void)json_object_del(field_at(resources, "limits"), "nvidia.com/gpu");
-    job->files = json_pack("{s:s}", "reference", FILES_IMAGE);
+    job->files = json_pack("{s:o}", "reference", name_upload());
     append_to(spec, "volumes", json_pack("{s:s, s:o}", "name", "files", "image", job->files));
     run_mount(pod, "workspace", WORKSPACE, "emptyDir", json_object());
     (void)json_object_set_new(container, "workingDir", json_string(WORKSPACE));
@@ -165,7 +174,8 @@ static int upload_directory(struct job_run *job, struct error *error)
     struct dockerfile_ignore ignore = {.count = 0};
     struct arena arena;
     const struct images_scope scope = {job->cli, job->client, job->namespace_name};
-    const struct upload_request request = {.path = ".", .name = FILES_IMAGE, .ignore = &ignore};
+    const struct upload_request request = {
+        .path = ".", .name = field_text(job->files, "reference"), .ignore = &ignore};
     (void)fprintf(job->cli->io.err, "Sending the current directory to " WORKSPACE "\n");
     arena_init(&arena, 0);
     const bool is_sent =

@@ -16,13 +16,11 @@
 #include "model/pod/seed_volumes.h"
 #include "os/file.h"
 
-#define COPIED_BYTES_MAX    ((size_t)512 << 10) /* Half of the limit for an object. */
-#define ENTRIES_MAX         200 /* Files and directories. It also bounds the depth. */
-#define UPLOAD_GIB_MAX      30  /* Both are within what a node accepts in an image archive. */
-#define UPLOAD_FILE_GIB_MAX 15
-#define MODE_PLAIN          0644
-#define MODE_EXECUTABLE     0755
-#define MODE_SHARED         0444 /* The default of configs and secrets. */
+#define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
+#define ENTRIES_MAX      200                 /* Files and directories. It also bounds the depth. */
+#define MODE_PLAIN       0644
+#define MODE_EXECUTABLE  0755
+#define MODE_SHARED      0444 /* The default of configs and secrets. */
 
 json_t *copies_encode(struct bytes data)
 {
@@ -163,11 +161,9 @@ static int survey_entry(const char *path, const char *root, struct files *files,
         return error_set_errno(error, errno, "cannot read %s", path);
     files->size_bytes += (size_t)info.st_size;
     if (++files->entries_count > COMPOSE_UPLOAD_FILES_MAX ||
-        files->size_bytes > (size_t)UPLOAD_GIB_MAX << 30 ||
-        info.st_size > (off_t)UPLOAD_FILE_GIB_MAX << 30)
-        return error_set(error, ERROR_LIMIT,
-                         "%s has more than %d files, %d GiB, or %d GiB in one file", root,
-                         COMPOSE_UPLOAD_FILES_MAX, UPLOAD_GIB_MAX, UPLOAD_FILE_GIB_MAX);
+        files->size_bytes > (size_t)COMPOSE_UPLOAD_GIB_MAX << 30)
+        return error_set(error, ERROR_LIMIT, "%s has more than %d files or %d GiB", root,
+                         COMPOSE_UPLOAD_FILES_MAX, COMPOSE_UPLOAD_GIB_MAX);
     if (S_ISDIR(info.st_mode))
         return read_children(path, root, survey_entry, files, error);
     files->has_data =

@@ -26,6 +26,7 @@
 /* How long a new container must run before it counts as started successfully. */
 #define COMPOSE_SETTLE_S         2
 #define COMPOSE_UPLOAD_FILES_MAX 100000
+#define COMPOSE_UPLOAD_GIB_MAX   30 /* Within what a node accepts in an image archive. */
 
 struct compose_strings {
     const char *const *items;
