@@ -317,7 +317,7 @@ enum control_pod_state {
 
 /* See pods/use.c. Each time is 0 until it is known. */
 struct pod_turn {
-    boot_ms_t started_boot_ms, began_boot_ms, used_boot_ms;
+    boot_ms_t started_boot_ms, running_boot_ms, began_boot_ms, used_boot_ms;
     bool has_yielded;
     bool is_drained; /* It is terminating, and had no open request at the last report. */
     boot_ms_t finish_until_boot_ms;

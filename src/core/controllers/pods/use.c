@@ -13,9 +13,11 @@
 /* How long a pod has had no request before another request, or a Job, may take its devices. */
 #define TURN_IDLE_MS  2000
 #define TURN_SPARE_MS 10000
-/* A pod that has never served yields after this time, or this many crashes. */
-#define TURN_START_MS_MAX 1800000
-#define TURN_CRASHES_MAX  2
+/* A pod that has never served yields if its containers have not started after this time, once they
+ * have run for its progress deadline, or after this many crashes. */
+#define TURN_FETCH_MS_MAX   1800000
+#define TURN_LOAD_S_DEFAULT 600
+#define TURN_CRASHES_MAX    2
 
 #define UPDATE_SHOW_MS 5000
 
@@ -48,11 +50,24 @@ static bool fails_to_start(const struct wire_assignment *assignment)
            bytes_have_prefix(assignment->reason, "CreateContainer");
 }
 
+static boot_ms_t start_deadline(const struct control_pod *pod,
+                                const struct wire_assignment *assignment)
+{
+    if (fails_to_start(assignment))
+        return pod->turn.started_boot_ms + TURN_MS_MIN;
+    if (pod->turn.running_boot_ms == 0 || !pod->workload->spec_valid)
+        return pod->turn.started_boot_ms + TURN_FETCH_MS_MAX;
+    const uint64_t seconds = pod->workload->spec->progress_deadline_seconds;
+    return pod->turn.running_boot_ms + (seconds > 0 ? seconds : TURN_LOAD_S_DEFAULT) * 1000;
+}
+
 static void advance_turn(struct pod_turn *turn, const struct pod_use *use,
                          const struct wire_assignment *assignment, boot_ms_t now_boot_ms)
 {
     if (turn->started_boot_ms == 0)
         turn->started_boot_ms = now_boot_ms;
+    if (turn->running_boot_ms == 0 && assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING)
+        turn->running_boot_ms = now_boot_ms;
     if (turn->began_boot_ms == 0 && assignment->ready && use->listens)
         turn->began_boot_ms = now_boot_ms;
     if (turn->began_boot_ms != 0 && use->is_busy)
@@ -60,14 +75,14 @@ static void advance_turn(struct pod_turn *turn, const struct pod_use *use,
 }
 
 /* A pod is idle only once it has served the requests that woke it, or has had its turn to do so. */
-static enum wire_turn turn_of(const struct pod_turn *turn, const struct wire_assignment *assignment,
-                              boot_ms_t now_boot_ms, uint64_t *ret_age_ms)
+static enum wire_turn turn_of(const struct control_pod *pod,
+                              const struct wire_assignment *assignment, boot_ms_t now_boot_ms,
+                              uint64_t *ret_age_ms)
 {
+    const struct pod_turn *turn = &pod->turn;
     *ret_age_ms = now_boot_ms - turn->started_boot_ms;
     if (turn->began_boot_ms == 0)
-        return *ret_age_ms >= (fails_to_start(assignment) ? TURN_MS_MIN : TURN_START_MS_MAX)
-                   ? WIRE_TURN_SPARE
-                   : WIRE_TURN_HELD;
+        return now_boot_ms >= start_deadline(pod, assignment) ? WIRE_TURN_SPARE : WIRE_TURN_HELD;
     const uint64_t start_ms = turn->began_boot_ms - turn->started_boot_ms;
     const uint64_t quiet_ms = now_boot_ms - max_u64(turn->began_boot_ms, turn->used_boot_ms);
     *ret_age_ms = now_boot_ms - turn->began_boot_ms;
@@ -85,7 +100,7 @@ static void follow_turn(const struct reconcile_context *ctx, struct control_pod 
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
     uint64_t age_ms;
     advance_turn(&pod->turn, use, &assignment, now.boot_ms);
-    const enum wire_turn turn = turn_of(&pod->turn, &assignment, now.boot_ms, &age_ms);
+    const enum wire_turn turn = turn_of(pod, &assignment, now.boot_ms, &age_ms);
     if (turn == assignment.turn)
         return;
     assignment.turn = turn;

@@ -3,8 +3,8 @@
 #include "base/minmax.h"
 #include "scheduling.h"
 
-/* A model does not displace a Job's pod that has run for less than this. */
-#define JOB_TURN_MS 20000
+/* A model does not displace a pod of lower priority that has started or run for less than this. */
+#define OUTRANKED_TURN_MS 20000
 /* INT32_MIN is for pods that are gone anyway. */
 #define PRICE_IDLE (INT32_MIN + 1)
 
@@ -25,8 +25,17 @@ bool yielding_benefits(const struct control *control, const struct control_workl
            (control->has_models && workload->has_devices && place_is_batch(workload->spec));
 }
 
-static int32_t price_of_model(struct yield_taker *taker, enum wire_turn turn, int32_t priority)
+/* A time in the future wraps around, so a wrong clock protects no pod for long. */
+static bool has_just_begun(const struct reconcile_context *ctx, const struct wire_assignment *pod)
 {
+    return ctx->view->now.wall_ms - max_u64(pod->created_wall_ms, pod->ready_wall_ms) <
+           OUTRANKED_TURN_MS;
+}
+
+static int32_t price_of_model(const struct reconcile_context *ctx, struct yield_taker *taker,
+                              const struct wire_assignment *pod, int32_t priority)
+{
+    enum wire_turn turn = pod->turn;
     const int32_t own = taker->priority.value;
     const bool outranks = taker->priority.preempts && priority < own;
     if (!taker->workload->yielding.is_model) {
@@ -38,6 +47,8 @@ static int32_t price_of_model(struct yield_taker *taker, enum wire_turn turn, in
         return INT32_MAX;
     if (turn == WIRE_TURN_IDLE || turn == WIRE_TURN_SPARE)
         return PRICE_IDLE;
+    if (outranks && taker->benefits && !has_just_begun(ctx, pod))
+        turn = WIRE_TURN_OVER;
     taker->has_met_turn = true;
     if (!taker->priority.preempts || own == INT32_MIN ||
         (turn != WIRE_TURN_OVER && !taker->is_patient))
@@ -51,9 +62,7 @@ static bool is_spared(const struct reconcile_context *ctx, struct yield_taker *t
 {
     if (!owner->resumes)
         return owner->controller->runs_to_completion || owner->once.applies || owner->has_devices;
-    /* A time in the future wraps around, so a wrong clock protects no pod for long. */
-    const wall_ms_t began_wall_ms = max_u64(pod->created_wall_ms, pod->ready_wall_ms);
-    const bool has_turn = ctx->view->now.wall_ms - began_wall_ms < JOB_TURN_MS;
+    const bool has_turn = has_just_begun(ctx, pod);
     taker->has_met_turn |= has_turn;
     return has_turn && !taker->is_patient;
 }
@@ -64,7 +73,7 @@ void yielding_price(const struct reconcile_context *ctx, struct yield_taker *tak
 {
     if (owner->yielding.is_model && owner != taker->workload) {
         taker->has_met_model = true;
-        occupant->priority = price_of_model(taker, pod->turn, occupant->priority);
+        occupant->priority = price_of_model(ctx, taker, pod, occupant->priority);
         occupant->turn_wall_ms = pod->turn_wall_ms;
     } else if (occupant->priority < taker->priority.value &&
                ((taker->benefits && !taker->priority.preempts) ||
