@@ -23,6 +23,7 @@
 #include "pods/csi_volumes.h"
 #include "pods/pod_object.h"
 #include "pods/pod_resize.h"
+#include "pods/pod_watch.h"
 #include "pods/pods.h"
 #include "shoal/quarantine.h"
 #include "state/step.h"
@@ -155,6 +156,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     case EFFECT_SERVICES:
         ingress_proxy_services_changed(agent);
         services_changed(agent);
+        pod_watch_drains(agent);
         return;
     case EFFECT_REPLICA_TASK:
         replica_tasks_start(agent, effect->replica_task);

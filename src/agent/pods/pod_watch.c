@@ -16,6 +16,8 @@
 
 /* The interval while no pod is watched. */
 #define UNWATCHED_MS 1000
+/* The interval at the start of a drain, because requests may be waiting for the pod's devices. */
+#define DRAINING_MS 25
 /* A failure stays visible for this much of the next attempt, so that its alert does not flap. */
 #define FAILURE_SHOWN_MS 60000
 
@@ -144,8 +146,35 @@ static void on_watch_timer(uv_timer_t *timer)
                          0);
 }
 
+static void measure_draining(void *context, const struct pod_watch *watch)
+{
+    if (watch->is_draining && watch->needs_traffic)
+        measure_watched(context, watch);
+}
+
+static void on_drain_timer(uv_timer_t *timer)
+{
+    struct watch_pass pass = {.agent = timer->data};
+    if (!pass.agent->closing && !pass.agent->shut_down)
+        core_each_watched_pod(pass.agent->core, measure_draining, &pass);
+    for (size_t i = 0; i < pass.count; i++)
+        agent_step(pass.agent, &(struct event){.kind = EVENT_POD_USE, .pod_use = &pass.uses[i]});
+    mem_free(pass.uses);
+    if (pass.count == 0 || --pass.agent->pods->drain_polls_left == 0)
+        (void)uv_timer_stop(timer);
+}
+
+void pod_watch_drains(struct agent *agent)
+{
+    uv_timer_t *timer = &agent->pods->drain_timer;
+    agent->pods->drain_polls_left = POD_USE_INTERVAL_MS / DRAINING_MS;
+    if (timer->data != NULL && !uv_is_active((uv_handle_t *)timer))
+        (void)uv_timer_start(timer, on_drain_timer, DRAINING_MS, DRAINING_MS);
+}
+
 void pod_watch_open(struct agent *agent)
 {
+    agent_timer_init(agent, &agent->pods->drain_timer);
     agent_timer_init(agent, &agent->pods->watch_timer);
     (void)uv_timer_start(&agent->pods->watch_timer, on_watch_timer, UNWATCHED_MS, 0);
 }

@@ -6,6 +6,8 @@
 struct agent;
 
 void pod_watch_open(struct agent *agent);
+/* Call it when a pod may have left the endpoints. */
+void pod_watch_drains(struct agent *agent);
 /* Cancels the fetches. It needs no `pod_watch_open`. */
 void pod_watch_close(struct agent *agent);
 

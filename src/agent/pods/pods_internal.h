@@ -13,7 +13,8 @@ struct pods {
     uv_timer_t gang_timer;    /* Runs while a pod waits for the other ranks of its gang. */
     uv_timer_t unmount_timer; /* Runs while a stop waits for CSI volumes to be unmounted. */
 
-    uv_timer_t watch_timer;
+    uv_timer_t watch_timer, drain_timer;
+    uint32_t drain_polls_left;
     LIST_HEAD(, update_fetch) updates;
 
     uv_timer_t configs_timer;

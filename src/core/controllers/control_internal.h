@@ -319,7 +319,8 @@ enum control_pod_state {
 struct pod_turn {
     boot_ms_t started_boot_ms, running_boot_ms, began_boot_ms, used_boot_ms;
     bool has_yielded;
-    bool is_drained; /* It is terminating, and had no open request at the last report. */
+    bool drains_briefly; /* It was idle when it yielded, and all nodes confirm its removal. */
+    bool is_drained;     /* It is terminating, and had no open request at the last report. */
     boot_ms_t finish_until_boot_ms;
 };
 

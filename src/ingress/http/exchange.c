@@ -448,7 +448,12 @@ static void take_verdict(struct downstream *client)
 
 static void on_connected(void *user)
 {
-    send_request(user);
+    struct downstream *client = user;
+    /* The last pod may have begun to terminate meanwhile, and its node may have seen no request. */
+    if (client->pod != NULL && holding_awaits_start(client) && holding_begin(client))
+        leave_pod(client, false);
+    else
+        send_request(client);
 }
 
 static void on_received(void *user, struct bytes data)

@@ -2,11 +2,16 @@
  * is first marked as stopping. All nodes then confirm that the pod has left their endpoints, and
  * shortly afterward the pod is stopped. */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "control_internal.h"
+#include "controllers/pod_use.h"
 
 /* How long a pod keeps serving after the last node confirms its removal from the endpoints. This
  * lets that node's proxy catch up and in-flight connections arrive, even under load. */
 #define DRAIN_MS 1000
+/* The same for an idle model that yields. A proxy that is later than this holds its request again.
+ */
+#define IDLE_DRAIN_MS 50
 
 static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment)
@@ -43,6 +48,8 @@ void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
 {
     ASSERT(assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     if (has_clients(ctx->view, pod, assignment)) {
+        pod->turn.drains_briefly = pod->turn.has_yielded && assignment->turn >= WIRE_TURN_IDLE &&
+                                   ctx->view->members_count <= WITHDRAWAL_QUERIED_MAX;
         pod->drained_boot_ms = ctx->view->now.boot_ms + drain_ms_max(ctx, pod);
         workload_schedule(ctx->control, pod->workload, pod->drained_boot_ms);
         ctx->output->withdraw(ctx->output->context, pod->uid, pod->drained_boot_ms);
@@ -56,10 +63,10 @@ void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16]
                        boot_ms_t now_boot_ms)
 {
     struct control_pod *pod = pod_find(control, pod_uid);
-    if (pod == NULL || pod->drained_boot_ms == BOOT_MS_NEVER ||
-        pod->drained_boot_ms <= now_boot_ms + DRAIN_MS)
+    if (pod == NULL || pod->drained_boot_ms == BOOT_MS_NEVER)
         return;
-    pod->drained_boot_ms = now_boot_ms + DRAIN_MS;
+    pod->drained_boot_ms = min_u64(
+        pod->drained_boot_ms, now_boot_ms + (pod->turn.drains_briefly ? IDLE_DRAIN_MS : DRAIN_MS));
     workload_schedule(control, pod->workload, pod->drained_boot_ms);
 }
 

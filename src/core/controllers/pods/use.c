@@ -146,8 +146,10 @@ void control_report_pod_use(struct control *control, const struct control_view *
         follow_update(&ctx, pod, use);
         if (pod->workload->yielding.is_model)
             follow_turn(&ctx, pod, use);
-    } else if (use->is_draining) {
+    } else if (use->is_draining && view->now.boot_ms >= pod->drained_boot_ms) {
+        /* A request could still arrive after an earlier report. */
         pod->turn.is_drained = !use->is_busy;
-        workload_schedule(control, pod->workload, max_u64(pod->drained_boot_ms, view->now.boot_ms));
+        if (pod->turn.is_drained)
+            workload_schedule(control, pod->workload, view->now.boot_ms);
     }
 }

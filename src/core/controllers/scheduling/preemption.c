@@ -521,6 +521,7 @@ bool preempt_victims(const struct reconcile_context *ctx, struct control_workloa
         pod->preempts = false;
         return true;
     }
+    workload->awaits_capacity |= workload->yielding.is_model; /* Requests wait for it. */
     /* The pod also depends on pods that were already stopping, such as a sibling's victims. */
     if (pod->preempts_until_boot_ms == 0)
         pod->preempts_until_boot_ms = now_boot_ms + pods_stopping_grace_ms(ctx) + OVERTIME_MS;

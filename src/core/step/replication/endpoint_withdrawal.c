@@ -6,11 +6,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "controllers/pod_use.h"
 #include "core_internal.h"
 
-/* Maximum members queried per pod. The remaining members learn by gossip, which takes less than
- * half of the pod's drain time. */
-#define QUERIED_MAX 64
 /* Interval between queries to a member: about the time an agent needs to restart and catch up. */
 #define QUERY_AGAIN_MS 200
 /* Further queries are dropped, and their senders repeat them. */
@@ -22,7 +20,7 @@ struct withdrawal {
     boot_ms_t query_boot_ms, until_boot_ms;
     uint64_t routing_sequence;
     size_t nodes_count;
-    uint64_t nodes[QUERIED_MAX]; /* The members that have not confirmed. */
+    uint64_t nodes[WITHDRAWAL_QUERIED_MAX]; /* The members that have not confirmed. */
 };
 
 struct withdrawal_query {
@@ -59,7 +57,7 @@ static void add_members(const struct core *core, struct withdrawal *withdrawal, 
 {
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
-        if (withdrawal->nodes_count == QUERIED_MAX)
+        if (withdrawal->nodes_count == WITHDRAWAL_QUERIED_MAX)
             return;
         member_at(core->members, i, &view);
         if (may_forward(core, &view) && receives_gossip(core, &view) == hearing)

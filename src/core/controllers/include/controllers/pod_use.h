@@ -10,4 +10,8 @@ void control_each_watched_pod(const struct control *control, pod_watch_visit vis
 void control_report_pod_use(struct control *control, const struct control_view *view,
                             const struct pod_use *use, const struct control_output *output);
 
+/* Maximum members that confirm that a pod has left their endpoints. The remaining members learn by
+ * gossip, which takes less than half of the pod's drain time. */
+#define WITHDRAWAL_QUERIED_MAX 64
+
 #endif
