@@ -21,7 +21,8 @@ bool core_coordinates_autoscaler(struct core *core, const char *key);
 /* Visits the keys of the namespace's Services and Ingresses whose requests wake the workload
  * `target_key` from zero replicas, some of them repeatedly. The proxy holds such requests. It
  * reports them at once, in an EVENT_USAGE whose rates have `is_early` set and belong to one
- * namespace. O(autoscalers of the namespace). */
+ * namespace. Then visits, as both keys, each Deployment with devices and the strategy Recreate. The
+ * requests of its Services wait too. O(autoscalers and Deployments of the namespace). */
 void core_each_on_demand(const struct core *core, const char *namespace_name,
                          void (*visit)(void *context, const char *key, const char *target_key),
                          void *context);

@@ -278,11 +278,22 @@ static void note_on_demand(void *context, const char *key, const char *target_ke
     }
 }
 
-void table_entries_on_demand(const struct core *core, const char *namespace_name,
-                             struct buf *frames)
+static void note_waiting_service(void *context, const struct service *service,
+                                 const uint8_t *counted_uid, const char *target_key)
+{
+    buf_auto_t name = BUF_INIT;
+    (void)target_key;
+    buf_printf(&name, "b/%s/%s", service->namespace_name, service->name);
+    if (counted_uid == NULL)
+        (void)json_object_set_new(context, buf_text(&name), json_true());
+}
+
+void table_entries_on_demand(struct core *core, const char *namespace_name, struct buf *frames)
 {
     json_auto_t *names = json_object();
     core_each_on_demand(core, namespace_name, note_on_demand, names);
+    core_each_on_demand_service(core, core_services(core), namespace_name, note_waiting_service,
+                                names);
     for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at))
         ingress_put_frame(frames, INGRESS_ON_DEMAND, bytes_of_string(json_object_iter_key(at)),
                           bytes_of_string("1"));

@@ -12,8 +12,7 @@ struct core;
  * another controller, or exceeds its namespace's budget. */
 void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *frames);
 /* Appends an INGRESS_ON_DEMAND frame for each Ingress or Service that can wake a workload. */
-void table_entries_on_demand(const struct core *core, const char *namespace_name,
-                             struct buf *frames);
+void table_entries_on_demand(struct core *core, const char *namespace_name, struct buf *frames);
 
 /* Implements `struct api_host_ingress`. `context` is the agent. */
 int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,

@@ -32,6 +32,7 @@ struct on_demand_port {
     size_t port_index;
     char *namespace_name, *name, *target_key;
     uint8_t service_uid[16], counted_uid[16];
+    bool wakes;         /* Otherwise its connections only wait, and `counted_uid` is zero. */
     bool is_stale;      /* A refresh has not found it again. */
     bool is_active;     /* It has had a connection since the last periodic report. */
     bool was_reported;  /* The latest report said that it was active. */
@@ -89,7 +90,7 @@ static void report_at_once(struct on_demand *state, struct on_demand_port *entry
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
     memcpy(rate.object_uid, entry->counted_uid, sizeof(rate.object_uid));
     entry->is_active = entry->was_reported = true;
-    if (!state->agent->closing && !state->agent->shut_down)
+    if (entry->wakes && !state->agent->closing && !state->agent->shut_down)
         agent_step(state->agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
 }
 
@@ -192,7 +193,7 @@ static void list_watched(struct on_demand *state)
     for (size_t i = 0; i < state->count; i++) {
         const struct service *service = context_of(state, &state->ports[i]).service;
         const size_t index = state->ports[i].port_index;
-        if (service == NULL || service->endpoints_count == 0)
+        if (service == NULL || service->endpoints_count == 0 || !state->ports[i].wakes)
             continue;
         *next++ = watch_key(state, service->cluster_ip, service->spec->ports[index].port);
         if (service->floating_ip != 0)
@@ -271,7 +272,8 @@ void on_demand_each_activity(struct agent *agent,
     struct on_demand *state = agent->network->on_demand;
     for (size_t i = 0; state != NULL && i < state->count; i++) {
         struct on_demand_port *entry = &state->ports[i];
-        visit(context, entry->counted_uid, entry->is_active);
+        if (entry->wakes)
+            visit(context, entry->counted_uid, entry->is_active);
         entry->was_reported = entry->is_active;
         entry->is_active = false;
     }
@@ -297,6 +299,13 @@ static void entry_fini(struct on_demand_port *entry, struct hold_queue *queue)
 static void note_port(struct on_demand *state, const struct service *service, size_t port_index,
                       const uint8_t *counted_uid, const char *target_key)
 {
+    static const uint8_t no_uid[16];
+    const bool wakes = counted_uid != NULL;
+    counted_uid = wakes ? counted_uid : no_uid;
+    /* Entries that wake are visited first, and must get the port's packets. */
+    for (size_t i = 0; i < state->count && !wakes; i++)
+        if (is_entry_of(&state->ports[i], service, port_index) && !state->ports[i].is_stale)
+            return;
     for (size_t i = 0; i < state->count; i++) {
         struct on_demand_port *entry = &state->ports[i];
         if (is_entry_of(entry, service, port_index) &&
@@ -311,6 +320,7 @@ static void note_port(struct on_demand *state, const struct service *service, si
     MEM_GROW(state->ports, state->count, state->capacity);
     struct on_demand_port *entry = &state->ports[state->count++];
     *entry = (struct on_demand_port){.port_index = port_index,
+                                     .wakes = wakes,
                                      .namespace_name = mem_strdup(service->namespace_name),
                                      .name = mem_strdup(service->name),
                                      .target_key = mem_strdup(target_key),

@@ -183,6 +183,7 @@ struct pod_size {
  * yield their devices (proto/placement.md 10.1). */
 struct yielding {
     bool is_model;
+    bool hands_over;             /* It is a model, or has devices and the strategy Recreate. */
     bool has_yielded;            /* A local pod has, and the count is not lowered yet. */
     uint32_t spare_count;        /* The pods whose devices a Job may take. */
     wall_ms_t requested_wall_ms; /* Since when requests have waited for its first pod; or 0. */
@@ -410,7 +411,7 @@ static inline bool pod_is_active(const struct control_pod *pod)
 /* Returns how long a terminating pod may wait for its open requests before its grace period. */
 static inline uint64_t pod_finish_ms_max(const struct control_pod *pod)
 {
-    return !pod->workload->yielding.is_model ? 0 : pod->grace_ms > 30000 ? pod->grace_ms : 30000;
+    return !pod->workload->yielding.hands_over ? 0 : pod->grace_ms > 30000 ? pod->grace_ms : 30000;
 }
 
 /* See lifecycle/leases.c. */

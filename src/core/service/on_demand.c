@@ -32,8 +32,10 @@ static bool match_on_demand(void *context, const struct service *service)
     if (service->cluster_ip != 0 && !service->spec->all_ports &&
         (match->labels == NULL ||
          (selector->count > 0 && model_pairs_contain(match->labels, selector))))
-        match->search->visit(match->search->context, service, match->counted->uid,
-                             match->target_key);
+        match->search->visit(
+            match->search->context, service,
+            strcmp(match->counted->key, match->target_key) != 0 ? match->counted->uid : NULL,
+            match->target_key);
     return true;
 }
 

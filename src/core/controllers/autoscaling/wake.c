@@ -146,6 +146,9 @@ void autoscaler_follow_model(const struct reconcile_context *ctx, struct control
     const struct store_object *autoscaler = autoscaler_of_model(store, workload);
     const struct yielding before = workload->yielding;
     workload->yielding = (struct yielding){.is_model = autoscaler != NULL};
+    workload->yielding.hands_over =
+        autoscaler != NULL || (workload->spec_valid && !workload->terminating &&
+                               workload->has_devices && workload->spec->strategy.recreate);
     if (autoscaler == NULL)
         return;
     if (!control->has_models)
@@ -244,6 +247,28 @@ static bool visit_counted(void *context, const struct store_object *autoscaler)
     return true;
 }
 
+/* Reads no more than it must, because every change of a Deployment visits its whole namespace. Only
+ * the name of an extended resource has a slash. */
+static bool visit_recreated(void *context, const struct store_object *deployment)
+{
+    const struct search *search = context;
+    if (!model_json_contains(deployment->body, "\"strategy\":{\"type\":\"Recreate\"}", 20) ||
+        model_spec_is_zero(deployment->body, "replicas"))
+        return true;
+    const struct bytes pod =
+        slice_from_member(slice_from_member(deployment->body, "spec"), "template");
+    const struct bytes containers = slice_member(slice_from_member(pod, "spec"), "containers");
+    struct bytes container;
+    for (size_t i = 0; (container = slice_item(containers, i)).size_bytes > 0; i++) {
+        const struct bytes resources = slice_member(container, "resources");
+        if (resources.size_bytes > 0 && memchr(resources.data, '/', resources.size_bytes) != NULL) {
+            search->visit(search->context, deployment->key, deployment->key);
+            break;
+        }
+    }
+    return true;
+}
+
 void control_each_on_demand(const struct store *store, const char *namespace_name,
                             void (*visit)(void *context, const char *key, const char *target_key),
                             void *context)
@@ -252,4 +277,6 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
     store_each_object(store,
                       model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix),
                       visit_counted, &(struct search){store, visit, context});
+    store_each_object(store, model_key_prefix(&model_kind_deployment, namespace_name, prefix),
+                      visit_recreated, &(struct search){store, visit, context});
 }

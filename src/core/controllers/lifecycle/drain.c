@@ -77,7 +77,7 @@ static bool awaits_requests(const struct reconcile_context *ctx, struct control_
 {
     if (pod->turn.finish_until_boot_ms == 0)
         pod->turn.finish_until_boot_ms = ctx->view->now.boot_ms + pod_finish_ms_max(pod);
-    return pod->workload->yielding.is_model && !pod->turn.is_drained && !ctx->view->leaving &&
+    return pod->workload->yielding.hands_over && !pod->turn.is_drained && !ctx->view->leaving &&
            (!pod->disrupted || pod->turn.has_yielded || assignment->adopted) &&
            lease_spare_ms(ctx, pod) > 0 &&
            !workload_has_reached(ctx, pod->workload, pod->turn.finish_until_boot_ms);

@@ -29,8 +29,9 @@ void control_each_watched_pod(const struct control *control, pod_watch_visit vis
         struct pod_watch watch = {.workload_key = workload->key,
                                   .is_draining = pod->drained_boot_ms != BOOT_MS_NEVER};
         memcpy(watch.pod_uid, pod->uid, sizeof(pod->uid));
-        watch.needs_traffic =
-            workload->yielding.is_model && (pod->state == POD_STARTED || watch.is_draining);
+        watch.needs_traffic = watch.is_draining
+                                  ? workload->yielding.hands_over
+                                  : workload->yielding.is_model && pod->state == POD_STARTED;
         if (pod->unwanted_boot_ms != 0 && pod->update.wanted_hash == workload->template_hash)
             watch.update_hash = workload->template_hash;
         if (watch.needs_traffic || watch.update_hash != 0 || pod->update.shown_boot_ms != 0)

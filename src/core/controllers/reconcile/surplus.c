@@ -114,7 +114,7 @@ static bool awaits_data(const struct surplus_check *check, const struct pod_info
 {
     const struct control_workload *workload = check->workload;
     const struct control_member *self = member_of(check->ctx->view, own->node);
-    if ((!workload->yielding.is_model && workload->spec->sources_count == 0) || !own->ready ||
+    if ((!workload->yielding.hands_over && workload->spec->sources_count == 0) || !own->ready ||
         pod->workload != workload || workload->controller->runs_to_completion || self == NULL ||
         check->ctx->view->pressure != NULL ||
         place_eligible(workload->spec, self->record) != PLACE_ELIGIBLE)

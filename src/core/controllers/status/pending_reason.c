@@ -175,7 +175,7 @@ static void describe_vacancy(const struct control *control, const struct control
     if (has_version && volumes_why(view, version.spec, slot->ordinal, why))
         return;
     if (has_version && is_current &&
-        (workload->yielding.is_model || version.spec->sources_count > 0))
+        (workload->yielding.hands_over || version.spec->sources_count > 0))
         store_each_assignment_of(view->store, workload->uid, describe_update, why);
     if (why->size_bytes > 0)
         return;

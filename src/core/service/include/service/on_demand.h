@@ -8,7 +8,8 @@
 struct store;
 
 /* The 16 bytes of `counted_uid` name the object whose requests the autoscaler of `target_key`
- * counts. The arguments are valid during the call. */
+ * counts. It is NULL if requests only wait, and wake nothing. The arguments are valid during the
+ * call. */
 typedef void (*on_demand_service_visit)(void *context, const struct service *service,
                                         const uint8_t *counted_uid, const char *target_key);
 
@@ -18,9 +19,9 @@ struct on_demand_search {
     on_demand_service_visit visit;
     void *context;
 };
-/* Visits the Service `counted_key` or, if that is an Ingress, the Services that select the pods of
- * the target. Skips those whose connections cannot be held: headless ones, and those that forward
- * all ports. */
+/* Visits the Service `counted_key` or, if that is another object, the Services that select the pods
+ * of the target. Skips those whose connections cannot be held: headless ones, and those that
+ * forward all ports. */
 void services_each_on_demand(const struct on_demand_search *search, const char *counted_key,
                              const char *target_key);
 
