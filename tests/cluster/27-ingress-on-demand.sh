@@ -168,6 +168,7 @@ gpu_model() {
     direct_server | sed -e '/kind: NetworkPolicy/,$d' | sed -e '$d' -e "s/direct/$1/g" -e '/finish-requests/d; /behavior:/d' \
         -e 's/type: NodePort, //; s/, nodePort: 30203//; s/sleep 3; //' \
         -e 's/terminationGracePeriodSeconds: 300/priorityClassName: serving/' \
+        -e '/volumeMounts:/a\        readinessProbe: {httpGet: {path: "/cgi-bin/pause?0", port: 8080}, periodSeconds: 1}' \
         -e '/volumeMounts:/a\        resources: {limits: {nvidia.com/gpu: 1}}'
 }
 gpu_sharers() {

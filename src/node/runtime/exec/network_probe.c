@@ -17,6 +17,7 @@
 #include "common/ip.h"
 #include "common/netns.h"
 #include "http1/request.h"
+#include "lifecycle/open_requests.h"
 #include "os/sockaddr.h"
 #include "policy/grpc_health.h"
 #include "probe_worker.h"
@@ -136,7 +137,8 @@ static int target_of(const struct action_run *run, struct http_url *url, union s
     (void)ip_format(&address, url->host);
     address.port = url->port;
     (void)sockaddr_from(&address, sockaddr_family(&address), ret_to);
-    return wanted != NULL;
+    /* A probe from the node would look like a request, and the model would never be idle. */
+    return wanted != NULL || open_requests_count_packets(run->container->pod);
 }
 
 /* Creates a socket in the pod's network namespace. */

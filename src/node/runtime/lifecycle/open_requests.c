@@ -48,7 +48,7 @@ struct open_requests {
     size_t count;
     uint64_t measured_ms;
     uint64_t packets_count;
-    bool are_finished, has_failed;
+    bool are_finished, has_failed, counts_packets;
 };
 
 struct socket_survey {
@@ -191,6 +191,7 @@ static struct runtime_traffic survey_traffic(struct managed_pod *pod)
     bool is_busy =
         is_unknown || packets_count - pod->open_requests->packets_count >= REQUEST_PACKETS_MIN;
     pod->open_requests->packets_count = packets_count;
+    pod->open_requests->counts_packets = !is_unknown;
     /* No proxy probes this pod's connections yet, so it does not matter when they were heard. */
     for (size_t i = 0; i < survey.count && !is_busy; i++)
         is_busy = connection_has_request(&survey.items[i].use, RECENT_DATA_MS, UINT64_MAX);
@@ -212,6 +213,11 @@ struct runtime_traffic runtime_pod_traffic(struct runtime *runtime, const char *
     pod->open_requests->measured_ms = uv_now(runtime->loop);
     return (struct runtime_traffic){true,
                                     !measure_requests(pod, own_ms > 0 ? own_ms : drain_idle_ms)};
+}
+
+bool open_requests_count_packets(const struct managed_pod *pod)
+{
+    return pod->open_requests != NULL && pod->open_requests->counts_packets;
 }
 
 void open_requests_free(struct open_requests *requests)
