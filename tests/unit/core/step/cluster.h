@@ -38,6 +38,7 @@ struct peer {
     size_t objects_max;          /* Applies from the next start; 0 for the default. */
     size_t assignments_max;      /* Likewise. */
     uint16_t schema;             /* Likewise. */
+    bool has_gpu;                /* Applies from the next start. */
     bool cordoned;               /* Applies from the next start. */
     bool safe_mode;              /* Applies from the next start. */
     bool has_object;             /* The next start finds an object on disk. */

@@ -1,0 +1,195 @@
+/* Tests when a pod gives up the only GPU of three nodes. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "cluster.h"
+#include "model/validation/canonical.h"
+#include "shoal/autoscaling.h"
+
+#define NODES    3
+#define TICK_MS  25
+#define RECREATE "'strategy':{'type':'Recreate'},"
+
+static struct cluster c;
+
+/* The format has single quotes in place of double quotes, and a "@" for each use of the name. */
+static void put(const char *resource, char name, const char *format)
+{
+    struct error error = ERROR_INIT;
+    char key[100], text[1000] = "", *body = NULL;
+    size_t size_bytes = 0;
+    for (size_t i = 0; format[i] != '\0'; i++)
+        text[i] = (char)(format[i] == '\'' ? '"' : format[i] == '@' ? name : format[i]);
+    (void)snprintf(key, sizeof(key), "%s/default/%c", resource, name);
+    json_auto_t *json = json_loads(text, 0, NULL);
+    ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 1000);
+    mem_free(body);
+}
+
+static void put_server(char name, const char *fields, const char *resource, int version)
+{
+    char text[600];
+    (void)snprintf(text, sizeof(text),
+                   "{'apiVersion':'v1','kind':'Service','metadata':{'name':'@'},'spec':{"
+                   "'clusterIP':'10.96.1.%d','selector':{'app':'@'},'ports':[{'port':80}]}}",
+                   name);
+    put("services", name, text);
+    (void)snprintf(text, sizeof(text),
+                   "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'@'},'spec':{%s"
+                   "'selector':{'matchLabels':{'app':'@'}},'template':{'metadata':{'labels':{"
+                   "'app':'@'}},'spec':{'containers':[{'name':'c','image':'a/b:%d','resources':{"
+                   "'limits':{'%s':'1'}}}]}}}}",
+                   fields, version, resource);
+    put("deployments.apps", name, text);
+}
+
+static void put_models(void)
+{
+    for (char name = 'a'; name <= 'b'; name++) {
+        put_server(name, "'progressDeadlineSeconds':40,", "example.com/gpu", 1);
+        put("horizontalpodautoscalers.autoscaling", name,
+            "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+            "'name':'@'},'spec':{'scaleTargetRef':{'kind':'Deployment','name':'@'},"
+            "'minReplicas':0,'maxReplicas':1,'metrics':[{'type':'Object','object':{"
+            "'describedObject':{'kind':'Service','name':'@'},'metric':{'name':"
+            "'concurrent-requests'},'target':{'type':'AverageValue','averageValue':'1'}}}]}}");
+    }
+}
+
+static void request_second_model(void)
+{
+    struct wire_request_rate rate = {.concurrent_milli = 1000, .is_early = true};
+    struct core_object service;
+    ck_assert(core_object(c.peers[0].core, "services/default/b", &service));
+    memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
+    const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
+    cluster_step(&c, 0, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+}
+
+static void note_watch(void *context, const struct pod_watch *watch)
+{
+    struct pod_use *use = context;
+    memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
+    use->is_draining = watch->is_draining;
+    use->update_hash = watch->update_hash;
+}
+
+/* Reports the use of the pod for a while. Returns true if a pod has stopped. */
+static bool survey(uint64_t duration_ms, bool is_busy)
+{
+    for (uint64_t ms = 0; ms < duration_ms; ms += TICK_MS) {
+        struct pod_use use = {.listens = true, .is_busy = is_busy};
+        core_each_watched_pod(c.peers[0].core, note_watch, &use);
+        cluster_step(&c, 0, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+        cluster_run(&c, TICK_MS);
+    }
+    return c.peers[0].pods_stopped > 0;
+}
+
+static void displace_idle_model(void)
+{
+    put_models();
+    ck_assert(!survey(100, true) && !survey(3000, false));
+    request_second_model();
+}
+
+/* The intent round takes 100 ms, and the drain 50 ms. */
+START_TEST(an_idle_model_is_replaced_within_200_ms)
+{
+    displace_idle_model();
+    ck_assert(survey(200, false));
+    ck_assert_uint_eq(c.peers[0].pods_started, 2);
+}
+END_TEST
+
+START_TEST(a_request_that_arrives_during_the_drain_finishes)
+{
+    displace_idle_model();
+    ck_assert(!survey(150, false));
+    cluster_run(&c, 2000);
+    ck_assert(!survey(20000, true));
+    ck_assert(survey(TICK_MS, false));
+}
+END_TEST
+
+START_TEST(a_model_that_is_never_ready_yields_after_its_progress_deadline)
+{
+    c.pods_stay_unready = true;
+    put_models();
+    for (int second = 0; second <= 40; second++) {
+        request_second_model();
+        ck_assert(survey(1000, false) == (second == 40));
+    }
+}
+END_TEST
+
+START_TEST(recreate_fetches_and_finishes_requests_without_an_autoscaler)
+{
+    put_server('a', RECREATE, "example.com/gpu", 1);
+    put_server('a', RECREATE, "example.com/gpu", 2);
+    cluster_run(&c, 60000);
+    ck_assert(!survey(20000, true));
+    ck_assert(survey(TICK_MS, false));
+}
+END_TEST
+
+static void count_waiting(void *context, const struct service *service, const uint8_t *counted_uid,
+                          const char *target_key)
+{
+    (void)target_key;
+    ck_assert_str_eq(service->name, "a");
+    ck_assert_ptr_null(counted_uid);
+    (*(int *)context)++;
+}
+
+START_TEST(requests_wait_only_for_recreate_with_devices)
+{
+    struct core *core = c.peers[1].core;
+    int count = 0;
+    put_server('a', RECREATE, "example.com/gpu", 1);
+    put_server('b', RECREATE, "cpu", 1);
+    put_server('c', RECREATE "'replicas':0,", "example.com/gpu", 1);
+    put_server('d', "", "example.com/gpu", 1);
+    core_each_on_demand_service(core, core_services(core), NULL, count_waiting, &count);
+    ck_assert_int_eq(count, 1);
+}
+END_TEST
+
+static void setup(void)
+{
+    cluster_init(&c, NODES, 1000);
+    c.pods_run = c.peers[0].has_gpu = true;
+    for (size_t i = 0; i < NODES; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+int main(void)
+{
+    Suite *suite = suite_create("core/step/yielding");
+    TCase *tcase = tcase_create("yielding");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_set_timeout(tcase, 120);
+    tcase_add_test(tcase, an_idle_model_is_replaced_within_200_ms);
+    tcase_add_test(tcase, a_request_that_arrives_during_the_drain_finishes);
+    tcase_add_test(tcase, a_model_that_is_never_ready_yields_after_its_progress_deadline);
+    tcase_add_test(tcase, recreate_fetches_and_finishes_requests_without_an_autoscaler);
+    tcase_add_test(tcase, requests_wait_only_for_recreate_with_devices);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
