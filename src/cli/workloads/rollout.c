@@ -100,6 +100,10 @@ static bool waits_for(const json_t *workload, const char *title, struct buf *tex
         buf_printf(text, "%lld of %lld updated replicas are available", available, wanted);
     else
         return false;
+    const json_t *pending = json_array_get(field_at(workload, "status.pendingSlots"), 0);
+    if (json_is_false(json_object_get(pending, "placed")) &&
+        field_text(pending, "reason")[0] != '\0')
+        buf_printf(text, " (%s)", field_text(pending, "reason"));
     return true;
 }
 

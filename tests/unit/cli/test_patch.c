@@ -91,7 +91,10 @@ END_TEST
 START_TEST(test_rollout)
 {
     static const struct fake_exchange script[] = {
-        {.request = "GET " WEB, .status = 200, .body = STATUS(1, 2)},
+        {.request = "GET " WEB,
+         .status = 200,
+         .body = "{\"spec\":{\"replicas\":2},\"status\":{\"updatedReplicas\":1,"
+                 "\"pendingSlots\":[{\"placed\":false,\"reason\":\"no GPU\"}]}}"},
         {.request = "GET " WEB, .status = 200, .body = STATUS(2, 1)},
         {.request = "GET " WEB, .status = 200, .body = STATUS(2, 1)},
         {.request = "GET " WEB, .status = 200, .body = STATUS(2, 2)},
@@ -103,7 +106,7 @@ START_TEST(test_rollout)
     struct fake_run run = FAKE_RUN(script, "rollout", "status", "deployment", "web");
     ck_assert_str_eq(run.out,
                      "Waiting for deployment.apps/web to finish: 1 of 2 new replicas have been "
-                     "updated\n"
+                     "updated (no GPU)\n"
                      "Waiting for deployment.apps/web to finish: 1 of 2 updated replicas are "
                      "available\n"
                      "deployment.apps/web successfully rolled out\n");
