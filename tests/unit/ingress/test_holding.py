@@ -134,6 +134,20 @@ class Holding(unittest.TestCase):
         self.edge.feed(frame(ON_DEMAND, b"b/red/web", b""))
         self.assertEqual(statuses(clients), {200: 1})
 
+    def test_a_request_waits_again_if_its_pod_terminates_while_it_connects(self):
+        self.feed()
+        self.pod.listen(0)
+        self.addCleanup(socket.create_connection(self.pod.getsockname()).close)  # Fills the accept queue.
+        self.add_pod()
+        clients = self.send()
+        time.sleep(0.2)  # The proxy repeats its SYN after a second.
+        self.edge.feed(backend("red/web:80", terminating=[self.pod.getsockname()]))
+        self.pod.accept()[0].close()
+        self.await_load(1, 1, 1)
+        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
+        self.add_pod()
+        self.assertEqual(statuses(clients), {200: 1})
+
     def test_a_namespace_has_a_limit(self):
         self.feed()
         clients = self.send(PER_NAMESPACE)
