@@ -328,13 +328,25 @@ int conn_write(struct conn *conn, const void *data, size_t size_bytes, struct er
     return 0;
 }
 
+/* SSL_read() returns one record of at most 16 KiB. Adds those that have arrived, and leaves an
+ * error to the next read. */
+static ssize_t add_records(SSL *ssl, uint8_t *data, size_t have_bytes, size_t size_bytes)
+{
+    size_t read_bytes = 0;
+    while (have_bytes < size_bytes &&
+           SSL_read_ex(ssl, data + have_bytes, size_bytes - have_bytes, &read_bytes) == 1)
+        have_bytes += read_bytes;
+    ERR_clear_error();
+    return (ssize_t)have_bytes;
+}
+
 static ssize_t read_some(struct conn *conn, void *data, size_t size_bytes, struct error *error)
 {
     while (true) {
         if (conn->ssl != NULL) {
             int size = SSL_read(conn->ssl, data, (int)size_bytes);
             if (size > 0)
-                return size;
+                return add_records(conn->ssl, data, (size_t)size, size_bytes);
             int kind = SSL_get_error(conn->ssl, size);
             if (kind == SSL_ERROR_ZERO_RETURN)
                 return 0;
