@@ -17,6 +17,7 @@ AUTHORIZATION STATUS CLIENT_PORT" for each response. The file DIRECTORY/fault se
     down      responds with status 503, and interrupts running responses
     whole     ignores ranges
     untagged  sends no ETag
+    gated     masks the checksums of large files in listings
 
 DIRECTORY/names, a JSON list, replaces the names in listings. Other files in DIRECTORY set:
 
@@ -125,7 +126,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         link = f'<{self.origin()}{self.path.split("?")[0]}?recursive=true&cursor={cursor}>; rel="next"' if cursor else None
         directories = [{"type": "directory", "path": name.rpartition("/")[0], "oid": "2" * 40, "size": 0}
                        for name, _ in entries if "/" in name]
-        self.respond(200, json.dumps(directories + [describe(*entry) for entry in entries]).encode(), Link=link)
+        body = json.dumps(directories + [describe(*entry) for entry in entries]).encode()
+        self.respond(200, re.sub(b"[0-9a-f]{64}", b"*" * 64, body) if self.setting("fault") == "gated" else body, Link=link)
 
     def send_bucket(self, bucket, query):
         prefix = query.get("prefix", "")

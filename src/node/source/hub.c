@@ -56,6 +56,10 @@ static int add_entries(struct source *source, const struct buf *page, struct err
         struct source_file file = {.size_bytes = field_number(entry, "size", -1)};
         if (strcmp(field_text(entry, "type"), "directory") == 0)
             continue;
+        if (checksum[0] == '*')
+            return error_set(error, ERROR_DENIED,
+                             "it is gated: accept its terms on the Hub, and put your HF_TOKEN in "
+                             "the source's Secret");
         if (strlen(checksum) != (is_large ? 64 : COMMIT_CHARS))
             return error_set(error, ERROR_CORRUPT, "a file has no valid size or checksum");
         (void)snprintf(file.checksum, sizeof(file.checksum), "%s:%.64s",
@@ -88,12 +92,19 @@ int source_list_hub(struct source *source, const char *location, struct error *e
     char commit[COMMIT_CHARS + 1];
     buf_auto_t api = BUF_INIT, repository = BUF_INIT;
     const size_t length = strcspn(location, "@");
+    const bool is_dataset = string_has_prefix(location, "datasets/");
+    size_t slashes_count = 0;
+    for (size_t i = 0; i < length; i++)
+        slashes_count += location[i] == '/';
+    if (slashes_count > 1U + is_dataset)
+        return error_set(error, ERROR_INVALID,
+                         "the URL must be hf://OWNER/NAME[@REVISION]; select files with `include`");
     percent_escape_except(&repository, (struct bytes){(const uint8_t *)location, length}, "/");
     source->authorize = add_token;
     if (source_set_endpoint(source, "https://huggingface.co", error) < 0)
         return -1;
-    buf_printf(&api, "%s/api/%s%s", buf_text(&source->base),
-               string_has_prefix(location, "datasets/") ? "" : "models/", buf_text(&repository));
+    buf_printf(&api, "%s/api/%s%s", buf_text(&source->base), is_dataset ? "" : "models/",
+               buf_text(&repository));
     if (resolve_revision(source, buf_text(&api),
                          location[length] == '@' ? location + length + 1 : "main", commit,
                          error) < 0)

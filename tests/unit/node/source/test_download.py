@@ -158,6 +158,11 @@ class Download(unittest.TestCase):
         self.expect_error("HF_TOKEN has an invalid character", "hf://org/private", secret={"HF_TOKEN": "secret\r\nHost: x"})
         self.expect_error("region is not valid", "s3://org/model/", region="a\r\nb")
 
+    def test_common_mistakes_are_explained(self):
+        self.expect_error("select files with `include`", "hf://org/model/weights.bin")
+        self.set("fault", "gated")
+        self.expect_error("gated: .*HF_TOKEN", "hf://org/model")
+
     def test_a_lie_is_detected(self):
         self.set("fault", "lie")
         self.expect_error("config.json: the SHA1 checksum", "hf://org/model", include="*.json")
