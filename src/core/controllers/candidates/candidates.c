@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "controllers/source_names.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/source_copy.h"
 
 /* Score weights for bin packing. Node preferences rank first, then the number of the workload's
@@ -123,12 +124,16 @@ static bool count_copy(void *context, const struct store_object *copy)
 {
     struct candidates *candidates = context;
     const size_t index = index_of(candidates, model_source_copy_node(copy->key));
-    if (index != SIZE_MAX && model_source_copy_is_complete(copy->body))
-        candidates->nodes[index].sources_count++;
+    if (index != SIZE_MAX) /* A node that has the listing has begun to store the files. */
+        candidates->nodes[index].sources_count +=
+            model_source_copy_is_complete(copy->body)
+                ? 2U
+                : slice_member(copy->body, "listing").size_bytes > strlen("\"\"");
     return true;
 }
 
-/* Counts, for each node, the pod's source volumes whose data it has. */
+/* Counts, for each node, the pod's source volumes whose data it has. Complete copies count twice.
+ */
 static void count_copies(const struct store *store, const struct model_workload *spec,
                          struct candidates *candidates)
 {

@@ -1,4 +1,5 @@
 /* Stops the local pods that their slots do not want: duplicates, and pods of other templates. */
+#include "base/bytes.h"
 #include "control_internal.h"
 
 /* A standalone Pod is down while it restarts. Edits within this time cause a single restart, and
@@ -107,6 +108,26 @@ static bool can_be_replaced(const struct surplus_check *check, const struct pod_
     return false;
 }
 
+/* Recreate starts no pod while an old one remains, so it is useless to stop only some. */
+static bool sibling_awaits_data(const struct surplus_check *check)
+{
+    const struct reconcile_context *ctx = check->ctx;
+    struct control_workload *workload = check->workload;
+    const struct slot_assignments *slots = check->slot - check->ordinal;
+    for (uint32_t i = 0; i < workload->slots_count && workload->spec->strategy.recreate; i++) {
+        const struct pod_info *other = slots[i].kept;
+        if (other == NULL || other->awaited || other->template_hash == workload->template_hash)
+            continue;
+        const struct wire_assignment *assignment =
+            store_assignment(ctx->view->store, other->node, other->pod_uid);
+        if (assignment != NULL && bytes_have_prefix(assignment->message, UPDATE_MESSAGE)) {
+            workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + IRREPLACEABLE_MS);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A model or a pod with sources serves until this node has its replacement's data. The template
  * does not show which images a webhook will choose. */
 static bool awaits_data(const struct surplus_check *check, const struct pod_info *own,
@@ -123,7 +144,7 @@ static bool awaits_data(const struct surplus_check *check, const struct pod_info
     if (assignment == NULL || assignment->mutation != 0)
         return false;
     pod->update.wanted_hash = workload->template_hash;
-    return pod->update.fetched_hash != workload->template_hash;
+    return pod->update.fetched_hash != workload->template_hash || sibling_awaits_data(check);
 }
 
 /* Returns false while an unwanted pod has to stay. */

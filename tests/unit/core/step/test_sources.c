@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "cluster.h"
+#include "shoal/autoscaling.h"
 #include "shoal/sources.h"
 
 #define PEERS       4
@@ -49,7 +50,7 @@ static struct model_source_copy publish(size_t peer, enum model_copy_state state
     return copy;
 }
 
-static void deploy(int number, int replicas)
+static void deploy_image(int number, int replicas, const char *image)
 {
     char key[64], body[1024];
     (void)snprintf(key, sizeof(key), "deployments.apps/shop/w%d", number);
@@ -57,11 +58,17 @@ static void deploy(int number, int replicas)
         body, sizeof(body),
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"w%d\","
         "\"namespace\":\"shop\"},\"spec\":{\"replicas\":%d,\"selector\":{\"matchLabels\":{\"app\":"
-        "\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{\"containers\":"
-        "[{\"image\":\"w\",\"name\":\"main\"}],\"volumes\":[{\"csi\":{\"driver\":"
+        "\"w\"}},\"strategy\":{\"type\":\"Recreate\"},"
+        "\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{\"containers\":"
+        "[{\"image\":\"%s\",\"name\":\"main\"}],\"volumes\":[{\"csi\":{\"driver\":"
         "\"" MODEL_SOURCE_DRIVER "\",\"volumeAttributes\":" DESCRIPTION "},\"name\":\"data\"}]}}}}",
-        number, replicas);
+        number, replicas, image);
     write_object(0, CORE_APPLY, key, body);
+}
+
+static void deploy(int number, int replicas)
+{
+    deploy_image(number, replicas, "w");
 }
 
 START_TEST(a_complete_copy_attracts_pods_but_replicas_still_spread)
@@ -74,6 +81,48 @@ START_TEST(a_complete_copy_attracts_pods_but_replicas_still_spread)
     deploy(8, PEERS);
     for (size_t i = 0; i < PEERS; i++)
         ck_assert_uint_eq(c.peers[i].pods_started, i == 2 ? 9 : 1);
+}
+END_TEST
+
+START_TEST(a_partial_copy_attracts_pods)
+{
+    (void)publish(1, _i == 0 ? MODEL_COPY_RECEIVING : MODEL_COPY_FAILED);
+    for (int i = 0; i < 8; i++)
+        deploy(i, 1);
+    ck_assert_uint_eq(c.peers[1].pods_started, 8);
+}
+END_TEST
+
+static void copy_watch(void *context, const struct pod_watch *watch)
+{
+    struct pod_use *use = context;
+    memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
+    use->update_hash = watch->update_hash;
+}
+
+static void report_fetch(size_t peer, struct pod_use use)
+{
+    core_each_watched_pod(c.peers[peer].core, copy_watch, &use);
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+    cluster_run(&c, 3000);
+}
+
+START_TEST(recreate_stops_no_pod_while_a_live_node_lacks_the_data)
+{
+    deploy(0, PEERS);
+    deploy_image(0, PEERS, "new");
+    report_fetch(0, (struct pod_use){.missing = "no space"});
+    for (size_t i = 1; i < PEERS; i++) {
+        report_fetch(i, (struct pod_use){.missing = ""});
+        ck_assert_uint_eq(c.peers[i].pods_stopped, 0);
+    }
+    if (_i == 0)
+        report_fetch(0, (struct pod_use){.missing = ""});
+    else
+        cluster_kill(&c, 0);
+    cluster_run(&c, 30000);
+    for (size_t i = 1; i < PEERS; i++)
+        ck_assert_uint_eq(c.peers[i].pods_stopped, 1);
 }
 END_TEST
 
@@ -187,6 +236,8 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_complete_copy_attracts_pods_but_replicas_still_spread);
+    tcase_add_loop_test(tcase, a_partial_copy_attracts_pods, 0, 2);
+    tcase_add_loop_test(tcase, recreate_stops_no_pod_while_a_live_node_lacks_the_data, 0, 2);
     tcase_add_test(tcase, dead_nodes_leave_the_queue);
     tcase_add_test(tcase, a_dead_node_keeps_its_complete_copy);
     tcase_add_test(tcase, a_node_that_is_alone_ends_no_download);
