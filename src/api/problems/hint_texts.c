@@ -153,6 +153,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "{other} -n {namespace}`.",
     [HINT_ROLLOUT_FAILED] =
         "Fix the new pods, or return to the previous version with `shoal rollout undo {object}`.",
+    [HINT_UPDATE_DATA] = "The old pod serves while the download is retried. Fix the cause, or run "
+                         "`shoal rollout undo {object}`. If the disk cannot hold both versions, "
+                         "delete the old pod.",
     [HINT_JOB_FAILED] = "Read why the Job failed with `shoal logs {object}`. Then remove it with "
                         "`shoal delete {object}`.",
     [HINT_JOB_DEADLINE] = "Raise activeDeadlineSeconds in the Job's manifest. Remove the failed "

@@ -108,6 +108,7 @@ static void diagnose_update(struct problem_scan *scan, const struct wire_assignm
     buf_append_bytes(&message, assignment->message);
     buf_printf(&label, "%s/%s", finding.kind->singular, finding.name);
     finding.type = &rollout_failed;
+    finding.hint = HINT_UPDATE_DATA;
     finding.label = buf_text(&label);
     finding.message = buf_text(&message);
     finding.quotes_tenant = true;

@@ -473,6 +473,7 @@ START_TEST(an_update_that_cannot_fetch_its_data_is_reported)
     expect_no_problem(WEB_KEY);
     report_use((struct pod_use){.missing = POD_USE_FETCH_FAILED "status 404"});
     expect_text(WEB_KEY "RolloutFailed", "summary", "status 404");
+    expect_text(WEB_KEY "RolloutFailed", "hint", "delete the old pod");
     report_use((struct pod_use){.missing = ""});
     expect_no_problem(WEB_KEY);
 }
