@@ -391,6 +391,16 @@ static bool write_response_head(const struct downstream *client, const struct ht
     return edits == NULL || http1_edit_fields(out, edits);
 }
 
+/* Some servers close the connection after an event stream without announcing that. The next POST
+ * could be on its way by then, and cannot be retried. */
+static bool is_event_stream(const struct http1_head *head)
+{
+    for (size_t i = 0; i < head->fields_count && head->body == HTTP1_BODY_CHUNKED; i++)
+        if (http1_equals_nocase(head->fields[i].name, "content-type"))
+            return bytes_have_prefix(head->fields[i].value, "text/event-stream");
+    return false;
+}
+
 static void take_response(struct downstream *client)
 {
     static struct http1_head head; /* Static because it is large; never used reentrantly. */
@@ -408,7 +418,7 @@ static void take_response(struct downstream *client)
     holding_end(client);
     forget_sent(client);
     client->status = head.status;
-    client->pod_closes = head.closes;
+    client->pod_closes = head.closes || is_event_stream(&head);
     http1_framing_init(&client->response_body, &head);
     struct stream *connection = client->connection; /* `pass_body` may free the client. */
     stream_cork(connection);

@@ -289,6 +289,16 @@ class Limits(unittest.TestCase):
             link.sendall(message(GRANT, int.from_bytes(data[1:9], "big"), ip))
         self.receive()
 
+    def test_a_connection_is_not_reused_after_an_event_stream(self):
+        self.feed(*self.table)
+        first = self.send(0)
+        connection = self.receive()
+        second = self.send(0, method="POST")
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n")
+        self.assertEqual(connection.recv(4096), b"")
+        self.receive().sendall(OK)
+        self.assertEqual((status(first), status(second)), (200, 200))
+
     def test_a_get_is_retried_if_the_only_pod_closes_a_reused_connection(self):
         self.feed(*self.table)
         self.edges[1].feed(limit(0))
