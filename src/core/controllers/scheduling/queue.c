@@ -62,6 +62,33 @@ static void separate_siblings(const struct queue_pass *pass, const struct affini
         demand->nodes_count = domains_count;
 }
 
+/* `demand` is the gang's first. If each rank has its own volume, it has only that rank's nodes. */
+static bool gang_can_make_room(const struct queue_pass *pass, struct place_demand demand)
+{
+    const struct control_view *view = pass->ctx->view;
+    const struct control_workload *workload = pass->workload;
+    if (!model_has_claim_templates(workload->spec))
+        return preemption_would_fit(pass->ctx, workload, &demand);
+    MEM_AUTO uint64_t *nodes = MEM_NEW_ARRAY(uint64_t, view->members_count);
+    MEM_AUTO bool *is_seen = MEM_NEW_ARRAY(bool, view->members_count);
+    demand.nodes = nodes;
+    demand.nodes_count = 0;
+    for (uint32_t i = 0; i < workload->vacancies_count && i < LOOKUPS_MAX; i++) {
+        version_auto_t own = {.spec = NULL};
+        preferences_auto_t list = slot_allowed_nodes(pass->ctx, workload, pass->candidates,
+                                                     workload->vacancies[i].ordinal, &own);
+        if (list.count == 0)
+            return false;
+        for (size_t j = 0; j < list.count; j++) {
+            bool *seen = &is_seen[member_of(view, list.nodes[j].node) - view->members];
+            if (!*seen)
+                nodes[demand.nodes_count++] = list.nodes[j].node;
+            *seen = true;
+        }
+    }
+    return preemption_would_fit(pass->ctx, workload, &demand);
+}
+
 /* A gang waits until all of its pods have room, unless it can make room, or its first pods change
  * which nodes the others may use. */
 static void describe_gang(struct queue_pass *pass, const struct affinity *affinity,
@@ -78,7 +105,7 @@ static void describe_gang(struct queue_pass *pass, const struct affinity *affini
         pass->is_atomic &= !rule->rule->required || rule->rule->kind != MODEL_RULE_SPREAD;
     }
     if (pass->is_atomic && traits->may_preempt && pass->lookups_count == 1)
-        pass->is_atomic = !preemption_would_fit(pass->ctx, workload, demand);
+        pass->is_atomic = !gang_can_make_room(pass, *demand);
     traits->is_atomic = pass->is_atomic;
     if (pass->view->pods.active > 0)
         demand->standing = PLACE_BEGUN;

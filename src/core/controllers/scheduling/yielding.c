@@ -62,7 +62,9 @@ static bool is_spared(const struct reconcile_context *ctx, struct yield_taker *t
 {
     if (!owner->resumes)
         return owner->controller->runs_to_completion || owner->once.applies || owner->has_devices;
-    const bool has_turn = has_just_begun(ctx, pod);
+    /* A rank that only keeps a place for its gang has no work to lose. */
+    const bool has_turn =
+        has_just_begun(ctx, pod) && !(owner->is_gang && pod->state == WIRE_ASSIGNMENT_STATE_INTENT);
     taker->has_met_turn |= has_turn;
     return has_turn && !taker->is_patient;
 }

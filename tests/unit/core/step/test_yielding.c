@@ -1,4 +1,4 @@
-/* Tests when a pod gives up the only GPU of three nodes. */
+/* Tests when a pod gives up its GPU. Unless a test adds one, three nodes have a single GPU. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,8 +23,9 @@ static void put(const char *resource, char name, const char *format)
     size_t size_bytes = 0;
     for (size_t i = 0; format[i] != '\0'; i++)
         text[i] = (char)(format[i] == '\'' ? '"' : format[i] == '@' ? name : format[i]);
-    (void)snprintf(key, sizeof(key), "%s/default/%c", resource, name);
     json_auto_t *json = json_loads(text, 0, NULL);
+    (void)snprintf(key, sizeof(key), "%s/default/%s", resource,
+                   json_string_value(json_object_get(json_object_get(json, "metadata"), "name")));
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
     (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 1000);
@@ -61,11 +62,11 @@ static void put_models(void)
     }
 }
 
-static void request_second_model(void)
+static void request_model(const char *key)
 {
     struct wire_request_rate rate = {.concurrent_milli = 1000, .is_early = true};
     struct core_object service;
-    ck_assert(core_object(c.peers[0].core, "services/default/b", &service));
+    ck_assert(core_object(c.peers[0].core, key, &service));
     memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
     cluster_step(&c, 0, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
@@ -83,9 +84,11 @@ static void note_watch(void *context, const struct pod_watch *watch)
 static bool survey(uint64_t duration_ms, bool is_busy)
 {
     for (uint64_t ms = 0; ms < duration_ms; ms += TICK_MS) {
-        struct pod_use use = {.listens = true, .is_busy = is_busy};
-        core_each_watched_pod(c.peers[0].core, note_watch, &use);
-        cluster_step(&c, 0, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+        for (size_t i = 0; c.peers[i].has_gpu; i++) {
+            struct pod_use use = {.listens = true, .is_busy = is_busy};
+            core_each_watched_pod(c.peers[i].core, note_watch, &use);
+            cluster_step(&c, i, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+        }
         cluster_run(&c, TICK_MS);
     }
     return c.peers[0].pods_stopped > 0;
@@ -95,7 +98,7 @@ static void displace_idle_model(void)
 {
     put_models();
     ck_assert(!survey(100, true) && !survey(3000, false));
-    request_second_model();
+    request_model("services/default/b");
 }
 
 /* The intent round takes 100 ms, and the drain 50 ms. */
@@ -122,7 +125,7 @@ START_TEST(a_model_that_is_never_ready_yields_after_its_progress_deadline)
     c.pods_stay_unready = true;
     put_models();
     for (int second = 0; second <= 40; second++) {
-        request_second_model();
+        request_model("services/default/b");
         ck_assert(survey(1000, false) == (second == 40));
     }
 }
@@ -160,14 +163,60 @@ START_TEST(requests_wait_only_for_recreate_with_devices)
 }
 END_TEST
 
-static void setup(void)
+static void start_cluster(bool has_second_gpu)
 {
     cluster_init(&c, NODES, 1000);
     c.pods_run = c.peers[0].has_gpu = true;
+    c.peers[1].has_gpu = has_second_gpu;
     for (size_t i = 0; i < NODES; i++)
         cluster_start(&c, i);
     (void)cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
+}
+
+static void put_gang(void)
+{
+    for (char rank = '0'; rank <= '1'; rank++)
+        put("persistentvolumeclaims", rank,
+            "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'v-g-@'},'spec':{"
+            "'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Mi'}}}}");
+    put("jobs.batch", 'g',
+        "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'g','annotations':{"
+        "'shoal.dev/gang':'true'}},'spec':{'completionMode':'Indexed','completions':2,"
+        "'parallelism':2,'template':{'metadata':{'annotations':{'shoal.dev/volume-per-index':'v'}},"
+        "'spec':{'restartPolicy':'Never','priorityClassName':'shoal-preemptible','volumes':[{"
+        "'name':'v','persistentVolumeClaim':{'claimName':'v-g-0'}}],'containers':[{'name':'c',"
+        "'image':'a/b:1','resources':{'limits':{'example.com/gpu':'1'}}}]}}}}");
+}
+
+static size_t count_starts(void)
+{
+    return c.peers[0].pods_started + c.peers[1].pods_started;
+}
+
+START_TEST(a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back)
+{
+    cluster_fini(&c);
+    start_cluster(true);
+    put_models();
+    put_gang();
+    (void)survey(45000, false);
+    ck_assert_uint_eq(count_starts(), 4);
+    request_model("services/default/a");
+    (void)survey(4000, true);
+    ck_assert_uint_eq(count_starts(), 5);
+    request_model("services/default/b");
+    (void)survey(2000, true);
+    ck_assert_uint_eq(count_starts(), 6);
+    (void)survey(40000, true);
+    (void)survey(20000, false);
+    ck_assert_uint_eq(count_starts(), 8);
+}
+END_TEST
+
+static void setup(void)
+{
+    start_cluster(false);
 }
 
 static void teardown(void)
@@ -186,6 +235,7 @@ int main(void)
     tcase_add_test(tcase, a_model_that_is_never_ready_yields_after_its_progress_deadline);
     tcase_add_test(tcase, recreate_fetches_and_finishes_requests_without_an_autoscaler);
     tcase_add_test(tcase, requests_wait_only_for_recreate_with_devices);
+    tcase_add_test(tcase, a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
