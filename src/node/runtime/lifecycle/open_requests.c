@@ -75,12 +75,14 @@ static struct connection_counters counters_of(struct nlmsghdr *header)
         if (at->rta_type == INET_DIAG_INFO)
             memcpy(&info, RTA_DATA(at),
                    RTA_PAYLOAD(at) < sizeof(info) ? RTA_PAYLOAD(at) : sizeof(info));
+    const bool only_closes = diag->idiag_state == TCP_FIN_WAIT1 && diag->idiag_wqueue == 1;
     return (struct connection_counters){.received_bytes = info.bytes_received,
                                         .sent_bytes = info.bytes_acked,
                                         .queued_bytes = diag->idiag_rqueue + diag->idiag_wqueue,
                                         .received_ago_ms = info.common.tcpi_last_data_recv,
                                         .sent_ago_ms = info.common.tcpi_last_data_sent,
-                                        .segments_count = info.segs_in};
+                                        .segments_count = info.segs_in,
+                                        .close_retries = only_closes ? diag->idiag_retrans : 0};
 }
 
 static void note_served_port(struct socket_survey *survey, uint16_t port)

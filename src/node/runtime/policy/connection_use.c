@@ -2,6 +2,9 @@
 
 #include <stddef.h>
 
+/* After this many, which take at least 1.4 s, the client is presumed to be gone. */
+#define CLOSE_RETRIES_MAX 3
+
 struct connection_use connection_use_update(const struct connection_use *before,
                                             const struct connection_counters *counters,
                                             uint64_t now_ms)
@@ -18,6 +21,8 @@ struct connection_use connection_use_update(const struct connection_use *before,
 bool connection_has_request(const struct connection_use *use, uint32_t idle_ms, uint64_t now_ms)
 {
     const struct connection_counters *counters = &use->counters;
+    if (counters->close_retries >= CLOSE_RETRIES_MAX)
+        return false;
     const bool awaits_response =
         counters->received_bytes > 0 &&
         (counters->sent_bytes == 0 || counters->received_ago_ms < counters->sent_ago_ms);

@@ -16,6 +16,7 @@ struct connection_counters {
     uint32_t queued_bytes;                 /* Unread or unacknowledged. */
     uint32_t received_ago_ms, sent_ago_ms; /* Since the last data. */
     uint32_t segments_count;               /* Received, including keepalive probes. */
+    uint32_t close_retries;                /* Of a FIN that is all that remains to be sent. */
 };
 
 struct connection_use {

@@ -852,6 +852,8 @@ static const struct {
     {{.received_bytes = 9, .sent_bytes = 9}, 15, 15},                   /* In a client's pool. */
     {{.received_bytes = 9, .sent_bytes = 9}, 1, 60},                    /* The ingress proxy's. */
     {{.received_bytes = 9, .sent_bytes = 9, .queued_bytes = 1}, 0, 60}, /* A slow reader. */
+    {{.sent_bytes = 9, .queued_bytes = 1, .close_retries = 2}, 0, 60},  /* A lost FIN. */
+    {{.sent_bytes = 9, .queued_bytes = 1, .close_retries = 3}, 0, 0},   /* From a dead node. */
 };
 
 START_TEST(open_requests_differ_from_idle_connections)
