@@ -73,7 +73,7 @@ static bool check_object(void *context, const struct store_object *object)
 }
 
 /* `shoal rollback` can bring back a Job or a removed service, which only such a ConfigMap names. */
-static bool check_project_revision(void *context, const struct core_object *object)
+static bool check_project_revision(void *context, const struct store_object *object)
 {
     return strstr(object->key, "-revision-") == NULL || check_text(context, object->body);
 }

@@ -65,7 +65,7 @@ static void put_models(void)
 static void request_model(const char *key)
 {
     struct wire_request_rate rate = {.concurrent_milli = 1000, .is_early = true};
-    struct core_object service;
+    struct store_object service;
     ck_assert(core_object(c.peers[0].core, key, &service));
     memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
