@@ -23,53 +23,53 @@ static bool selector_matches(const struct model_pairs *selector, const struct wi
     return true;
 }
 
-static bool requirement_holds(const struct model_node_requirement *requirement,
-                              const struct wire_member *member)
+static const struct bytes *node_label(const struct wire_member *member, const char *key)
 {
-    const struct bytes *value = requirement->key == NULL ? &member->name : NULL;
-    int64_t number = 0;
-    for (size_t i = 0; i < member->labels_count && value == NULL; i++)
-        if (bytes_equal_string(member->labels[i].name, requirement->key))
-            value = &member->labels[i].value;
-    bool listed = false;
-    for (size_t i = 0; i < requirement->values_count && value != NULL; i++)
-        listed = listed || bytes_equal_string(*value, requirement->values[i]);
-    switch (requirement->operator) {
-    case MODEL_NODE_IN:
-        return listed;
-    case MODEL_NODE_NOT_IN:
-        return !listed;
-    case MODEL_NODE_EXISTS:
-        return value != NULL;
-    case MODEL_NODE_DOES_NOT_EXIST:
-        return value == NULL;
-    case MODEL_NODE_GREATER:
-    case MODEL_NODE_LESS:
-        break;
-    }
-    return value != NULL &&
-           model_number_parse((const char *)value->data, value->size_bytes, &number) &&
-           (requirement->operator== MODEL_NODE_GREATER ? number > requirement->number
-                                                       : number<requirement->number);
+    for (size_t i = 0; i < member->labels_count; i++)
+        if (bytes_equal_string(member->labels[i].name, key))
+            return &member->labels[i].value;
+    return NULL;
 }
 
-static bool all_hold(const struct model_node_term *term, const struct wire_member *member)
+/* `value` is NULL if the node lacks the label. */
+static bool requirement_holds(const struct kube_node_selector_requirement *requirement,
+                              const struct bytes *value)
 {
-    size_t held_count = 0;
-    while (held_count < term->requirements_count &&
-           requirement_holds(&term->requirements[held_count], member))
-        held_count++;
-    return held_count == term->requirements_count;
+    const enum kube_operator test = requirement->operator;
+    const struct model_strings values = requirement->values;
+    int64_t number, bound;
+    if (value == NULL)
+        return test == KUBE_OPERATOR_NOT_IN || test == KUBE_OPERATOR_DOES_NOT_EXIST;
+    if (test == KUBE_OPERATOR_GT || test == KUBE_OPERATOR_LT)
+        return values.count == 1 &&
+               model_number_parse(values.items[0], strlen(values.items[0]), &bound) &&
+               model_number_parse((const char *)value->data, value->size_bytes, &number) &&
+               (test == KUBE_OPERATOR_GT ? number > bound : number < bound);
+    bool listed = false;
+    KUBE_FOREACH (item, values)
+        listed = listed || bytes_equal_string(*value, item);
+    return test == KUBE_OPERATOR_EXISTS ||
+           test == (listed ? KUBE_OPERATOR_IN : KUBE_OPERATOR_NOT_IN);
+}
+
+static bool all_hold(const struct kube_node_selector_term *term, const struct wire_member *member)
+{
+    KUBE_FOREACH (requirement, term->match_expressions)
+        if (!requirement_holds(requirement, node_label(member, requirement->key)))
+            return false;
+    KUBE_FOREACH (requirement, term->match_fields) /* metadata.name is the only field. */
+        if (!requirement_holds(requirement, &member->name))
+            return false;
+    return true;
 }
 
 static bool affinity_matches(const struct model_workload *workload,
                              const struct wire_member *member)
 {
-    for (size_t i = 0; i < workload->node_terms_count; i++)
-        if (workload->node_terms[i].requirements_count > 0 &&
-            all_hold(&workload->node_terms[i], member))
+    KUBE_FOREACH (term, workload->node_terms)
+        if (term->match_expressions.count + term->match_fields.count > 0 && all_hold(term, member))
             return true;
-    return workload->node_terms_count == 0;
+    return workload->node_terms.count == 0;
 }
 
 bool place_matches_node(const struct model_workload *workload, const struct wire_member *member)
@@ -82,9 +82,9 @@ bool place_matches_node(const struct model_workload *workload, const struct wire
 int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member)
 {
     int64_t points = 0;
-    for (size_t i = 0; i < workload->node_preferences_count; i++)
-        if (all_hold(&workload->node_preferences[i].term, member))
-            points += workload->node_preferences[i].weight;
+    KUBE_FOREACH (term, workload->node_preferences)
+        if (all_hold(term->preference, member))
+            points += term->weight;
     return points;
 }
 
@@ -97,34 +97,34 @@ static void copy_text(struct bytes bytes, char text[static TAINT_TEXT_BYTES_MAX]
     text[size_bytes] = '\0';
 }
 
-static enum model_taint_effect effect_of(struct bytes effect)
+static enum kube_taint_effect effect_of(struct bytes effect)
 {
     if (bytes_equal_string(effect, "PreferNoSchedule"))
-        return MODEL_TAINT_PREFER_NO_SCHEDULE;
+        return KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE;
     if (bytes_equal_string(effect, "NoExecute"))
-        return MODEL_TAINT_NO_EXECUTE;
-    return MODEL_TAINT_NO_SCHEDULE; /* Unknown effects count as NoSchedule. */
+        return KUBE_TAINT_EFFECT_NO_EXECUTE;
+    return KUBE_TAINT_EFFECT_NO_SCHEDULE; /* Unknown effects count as NoSchedule. */
 }
 
 /* Returns the first toleration that matches, or NULL. */
-static const struct model_toleration *find_toleration(const struct model_workload *workload,
-                                                      const char *key, const char *value,
-                                                      enum model_taint_effect effect)
+static const struct kube_toleration *find_toleration(const struct model_workload *workload,
+                                                     const char *key, const char *value,
+                                                     enum kube_taint_effect effect)
 {
-    for (size_t i = 0; i < workload->tolerations_count; i++)
-        if (model_toleration_matches(&workload->tolerations[i], key, value, effect))
-            return strcmp(key, PLACE_TAINT_LEAVING) != 0 ? &workload->tolerations[i] : NULL;
+    KUBE_FOREACH (toleration, workload->tolerations)
+        if (model_toleration_matches(toleration, key, value, effect))
+            return strcmp(key, PLACE_TAINT_LEAVING) != 0 ? toleration : NULL;
     return NULL;
 }
 
 static bool tolerates(const struct model_workload *workload, const char *key, const char *value,
-                      enum model_taint_effect effect)
+                      enum kube_taint_effect effect)
 {
     return find_toleration(workload, key, value, effect) != NULL;
 }
 
-static const struct model_toleration *toleration_of(const struct model_workload *workload,
-                                                    const struct wire_taint *taint)
+static const struct kube_toleration *toleration_of(const struct model_workload *workload,
+                                                   const struct wire_taint *taint)
 {
     char key[TAINT_TEXT_BYTES_MAX] = "";
     char value[TAINT_TEXT_BYTES_MAX] = "";
@@ -136,7 +136,7 @@ static const struct model_toleration *toleration_of(const struct model_workload 
 static bool tolerated(const struct model_workload *workload, const struct wire_taint *taint)
 {
     return toleration_of(workload, taint) != NULL ||
-           (!workload->best_effort && effect_of(taint->effect) == MODEL_TAINT_NO_SCHEDULE &&
+           (!workload->best_effort && effect_of(taint->effect) == KUBE_TAINT_EFFECT_NO_SCHEDULE &&
             bytes_equal_string(taint->name, MODEL_TAINT_MEMORY_PRESSURE));
 }
 
@@ -181,14 +181,14 @@ enum place_verdict place_eligible(const struct model_workload *workload,
     if (workload->node_name[0] != '\0' && !bytes_equal_string(member->name, workload->node_name))
         return PLACE_OTHER_NODE_NAMED;
     if (member->unschedulable &&
-        !tolerates(workload, "node.kubernetes.io/unschedulable", "", MODEL_TAINT_NO_SCHEDULE))
+        !tolerates(workload, "node.kubernetes.io/unschedulable", "", KUBE_TAINT_EFFECT_NO_SCHEDULE))
         return PLACE_CORDONED;
     if (!selector_matches(&workload->node_selector, member))
         return PLACE_SELECTOR;
     if (!affinity_matches(workload, member))
         return PLACE_AFFINITY;
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) != MODEL_TAINT_PREFER_NO_SCHEDULE &&
+        if (effect_of(member->taints[i].effect) != KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE &&
             !tolerated(workload, &member->taints[i]))
             return PLACE_TAINT;
     return is_too_small(&workload->requests, &member->capacity, NULL) ? PLACE_TOO_SMALL
@@ -198,10 +198,10 @@ enum place_verdict place_eligible(const struct model_workload *workload,
 bool place_is_tainted(const struct model_workload *workload, const struct wire_member *member)
 {
     if (member->unschedulable &&
-        !tolerates(workload, "node.kubernetes.io/unschedulable", "", MODEL_TAINT_NO_SCHEDULE))
+        !tolerates(workload, "node.kubernetes.io/unschedulable", "", KUBE_TAINT_EFFECT_NO_SCHEDULE))
         return true;
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) != MODEL_TAINT_PREFER_NO_SCHEDULE &&
+        if (effect_of(member->taints[i].effect) != KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE &&
             !tolerated(workload, &member->taints[i]))
             return true;
     return false;
@@ -210,7 +210,7 @@ bool place_is_tainted(const struct model_workload *workload, const struct wire_m
 bool place_has_no_execute_taint(const struct wire_member *member)
 {
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == MODEL_TAINT_NO_EXECUTE)
+        if (effect_of(member->taints[i].effect) == KUBE_TAINT_EFFECT_NO_EXECUTE)
             return true;
     return false;
 }
@@ -218,7 +218,7 @@ bool place_has_no_execute_taint(const struct wire_member *member)
 bool place_evicts(const struct model_workload *workload, const struct wire_member *member)
 {
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == MODEL_TAINT_NO_EXECUTE &&
+        if (effect_of(member->taints[i].effect) == KUBE_TAINT_EFFECT_NO_EXECUTE &&
             !tolerated(workload, &member->taints[i]))
             return true;
     return false;
@@ -229,12 +229,13 @@ int64_t place_toleration_seconds(const struct model_workload *workload,
 {
     int64_t seconds = MODEL_TOLERATE_FOREVER;
     for (size_t i = 0; i < member->taints_count; i++) {
-        const struct model_toleration *toleration =
-            effect_of(member->taints[i].effect) == MODEL_TAINT_NO_EXECUTE
+        const struct kube_toleration *toleration =
+            effect_of(member->taints[i].effect) == KUBE_TAINT_EFFECT_NO_EXECUTE
                 ? toleration_of(workload, &member->taints[i])
                 : NULL;
-        if (toleration != NULL && toleration->seconds < seconds)
-            seconds = toleration->seconds > 0 ? toleration->seconds : 0;
+        if (toleration != NULL && toleration->has_toleration_seconds &&
+            toleration->toleration_seconds < seconds)
+            seconds = toleration->toleration_seconds > 0 ? toleration->toleration_seconds : 0;
     }
     return seconds;
 }
@@ -242,7 +243,7 @@ int64_t place_toleration_seconds(const struct model_workload *workload,
 bool place_avoided(const struct model_workload *workload, const struct wire_member *member)
 {
     for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == MODEL_TAINT_PREFER_NO_SCHEDULE &&
+        if (effect_of(member->taints[i].effect) == KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE &&
             !tolerated(workload, &member->taints[i]))
             return true;
     return false;

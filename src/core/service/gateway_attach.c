@@ -131,7 +131,7 @@ static bool listener_allows(struct attacher *attacher, const struct attachment *
         return strcmp(route->namespace_name, gateway->spec.namespace_name) == 0;
     attacher->work += listener->selector_size;
     return listener->selector_size == 0 ||
-           model_selector_matches(&listener->selector,
+           model_selector_matches(listener->selector,
                                   namespace_labels(attacher, route->namespace_name));
 }
 

@@ -28,10 +28,10 @@ static bool peer_matches(const struct connection *connection, const struct model
     const struct party *other = egress ? &connection->server : &connection->client;
     if (peer->is_block)
         return block_matches(peer, other->ip);
-    if (other->space == NULL || !model_selector_matches(&peer->pods, other->labels))
+    if (other->space == NULL || !model_selector_matches(peer->pods, other->labels))
         return false;
     return peer->selects_namespaces
-               ? model_selector_matches(&peer->namespaces,
+               ? model_selector_matches(peer->namespaces,
                                         pod_index_labels(connection->index, other->space))
                : strcmp(connection->client.space->name, connection->server.space->name) == 0;
 }
@@ -68,7 +68,7 @@ bool policies_allow(const struct services *services, const struct connection *co
         return false;
     for (size_t i = 0; i < count; i++) {
         const struct model_policy_side *side = &policies[i].spec.sides[direction];
-        if (!side->enabled || !model_selector_matches(&policies[i].spec.pods, own->labels))
+        if (!side->enabled || !model_selector_matches(policies[i].spec.pods, own->labels))
             continue;
         selected = true;
         for (size_t j = 0; j < side->rules_count; j++)

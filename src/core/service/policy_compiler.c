@@ -28,12 +28,13 @@ static bool step(struct policy_compiler *compiler)
     return spend(compiler, POLICY_STEPS, 1);
 }
 
-static bool matches(struct policy_compiler *compiler, const struct model_selector *selector,
+static bool matches(struct policy_compiler *compiler, const struct kube_label_selector *selector,
                     const struct model_pairs *labels)
 {
-    size_t steps = LOOKUP_STEPS * (selector->match_labels.count + selector->expressions_count);
-    for (size_t i = 0; i < selector->expressions_count; i++)
-        steps += selector->expressions[i].values_count;
+    size_t steps =
+        LOOKUP_STEPS * (selector->match_labels.count + selector->match_expressions.count);
+    KUBE_FOREACH (requirement, selector->match_expressions)
+        steps += requirement->values.count;
     return spend(compiler, POLICY_STEPS, steps) && model_selector_matches(selector, labels);
 }
 
@@ -131,7 +132,7 @@ struct rule_context {
 };
 
 static void select_in(struct rule_context *context, struct pod_namespace *space,
-                      const struct model_selector *selector)
+                      const struct kube_label_selector *selector)
 {
     struct policy_compiler *compiler = context->compiler;
     for (size_t i = space->groups_begin; i < space->groups_end && step(compiler); i++) {
@@ -147,12 +148,12 @@ static void select_peer(struct rule_context *context, const struct model_policy_
     struct policy_compiler *compiler = context->compiler;
     struct pod_index *index = compiler->index;
     if (!peer->selects_namespaces) {
-        select_in(context, context->space, &peer->pods);
+        select_in(context, context->space, peer->pods);
         return;
     }
     for (size_t i = 0; i < index->namespaces_count && step(compiler); i++)
-        if (matches(compiler, &peer->namespaces, pod_index_labels(index, &index->namespaces[i])))
-            select_in(context, &index->namespaces[i], &peer->pods);
+        if (matches(compiler, peer->namespaces, pod_index_labels(index, &index->namespaces[i])))
+            select_in(context, &index->namespaces[i], peer->pods);
 }
 
 static void push_block(struct policy_compiler *compiler, const struct model_policy_peer *peer)
@@ -296,7 +297,7 @@ void policy_compile(struct policy_compiler *compiler, struct pod_namespace *spac
     if (!step(compiler) || !side->enabled)
         return;
     for (size_t i = 0; i < targets_count && step(compiler); i++) {
-        targets[i].selected = matches(compiler, &policy->pods, &targets[i].group->labels);
+        targets[i].selected = matches(compiler, policy->pods, &targets[i].group->labels);
         targets[i].has_policy |= targets[i].selected;
         selects_any |= targets[i].selected;
     }

@@ -154,29 +154,13 @@ struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_
     return (struct model_pairs){.items = pairs, .count = count};
 }
 
-struct model_selector model_decode_selector(struct model_decoder *decoder, const json_t *object,
-                                            const char *key)
+const struct kube_label_selector *model_decode_selector(struct model_decoder *decoder,
+                                                        const json_t *object, const char *key)
 {
-    static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
-    json_t *selector = model_decode_object(decoder, object, key);
-    json_t *list = model_decode_list(decoder, selector, "matchExpressions");
-    struct model_selector decoded = {.match_labels =
-                                         model_decode_pairs(decoder, selector, "matchLabels"),
-                                     .expressions_count = json_array_size(list)};
-    if (decoded.expressions_count == 0)
-        return decoded;
-    struct model_selector_expression *expressions = MODEL_ARENA_ARRAY(
-        &decoder->arena, struct model_selector_expression, decoded.expressions_count);
-    for (size_t i = 0; i < decoded.expressions_count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        expressions[i].key = model_decode_text(decoder, item, "key");
-        expressions[i].operator=(enum model_selector_operator)
-            model_decode_choice(decoder, item, "operator", operators, MODEL_SELECTOR_EXISTS);
-        expressions[i].values =
-            model_decode_strings(decoder, item, "values", &expressions[i].values_count);
-    }
-    decoded.expressions = expressions;
-    return decoded;
+    KUBE_LOCAL_TREE(label_selector, selector, model_decode_object(decoder, object, key));
+    if (selector->invalid_field != NULL)
+        model_decode_fail(decoder, selector->invalid_field);
+    return KUBE_COPY(&decoder->arena, selector);
 }
 
 uint64_t model_decode_cpu(struct model_decoder *decoder, const json_t *map, const char *key)

@@ -45,8 +45,8 @@ const struct model_pair *model_decode_named_values(struct model_decoder *decoder
 /* Decodes a map of strings. */
 struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_t *object,
                                       const char *key);
-struct model_selector model_decode_selector(struct model_decoder *decoder, const json_t *object,
-                                            const char *key);
+const struct kube_label_selector *model_decode_selector(struct model_decoder *decoder,
+                                                        const json_t *object, const char *key);
 
 /* Decodes a count or a percentage, such as 1 or "25%". */
 struct model_int_or_percent model_decode_int_or_percent(struct model_decoder *decoder,
@@ -55,7 +55,7 @@ struct model_int_or_percent model_decode_int_or_percent(struct model_decoder *de
 struct model_strategy model_decode_strategy(struct model_decoder *decoder, const json_t *strategy);
 
 /* Decodes affinity and topologySpreadConstraints. */
-void model_decode_affinity(struct model_decoder *decoder, const json_t *pod_spec,
+void model_decode_affinity(struct model_arena *arena, const struct kube_pod_spec *spec,
                            struct model_workload *workload);
 
 /* Decodes one resource of a limits or requests map, in millicores or whole units. Returns 0 if it

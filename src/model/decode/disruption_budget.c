@@ -39,7 +39,7 @@ bool model_budget_selects(const struct model_budget *budget, const json_t *pod)
     struct model_pairs labels =
         model_decode_pairs(&decoder, json_object_get(pod, "metadata"), "labels");
     bool selects = budget->selects && decoder.invalid_field[0] == '\0' &&
-                   model_selector_matches(&budget->selector, &labels);
+                   model_selector_matches(budget->selector, &labels);
     model_arena_free(decoder.arena.chunks);
     return selects;
 }

@@ -147,9 +147,9 @@ static void decode_allowed_namespaces(struct model_decoder *decoder, const json_
     if (json_object_get(namespaces, "selector") == NULL)
         model_decode_fail(decoder, "selector");
     listener->selector = model_decode_selector(decoder, namespaces, "selector");
-    listener->selector_size = listener->selector.match_labels.count;
-    for (size_t i = 0; i < listener->selector.expressions_count; i++)
-        listener->selector_size += 1 + listener->selector.expressions[i].values_count;
+    listener->selector_size = listener->selector->match_labels.count;
+    KUBE_FOREACH (requirement, listener->selector->match_expressions)
+        listener->selector_size += 1 + requirement->values.count;
 }
 
 static void decode_listener_tls(struct model_decoder *decoder, const json_t *tls,

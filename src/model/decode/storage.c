@@ -89,16 +89,13 @@ void model_claim_fini(struct model_claim *claim)
     *claim = (struct model_claim){.memory = NULL};
 }
 
-/* Decodes a node selector by wrapping it as the equivalent pod affinity field. */
 static void decode_node_selector(struct model_decoder *decoder, json_t *required,
                                  struct model_pv *disk)
 {
-    if (required == NULL)
-        return;
-    json_auto_t *pod =
-        model_json_require(json_pack("{s:{s:{s:O}}}", "affinity", "nodeAffinity",
-                                     "requiredDuringSchedulingIgnoredDuringExecution", required));
-    model_decode_affinity(decoder, pod, &disk->where);
+    KUBE_LOCAL_TREE(node_selector, selector, required);
+    if (selector->invalid_field != NULL)
+        model_decode_fail(decoder, selector->invalid_field);
+    disk->where.node_terms = KUBE_COPY(&decoder->arena, selector)->node_selector_terms;
 }
 
 static bool end_pv(struct model_decoder *decoder, struct model_pv *disk)
@@ -225,7 +222,7 @@ bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
     const bool is_wanted =
         disk->claim_name[0] != '\0' ||
         ((strcmp(claim->class, disk->class) == 0 || (named && disk->class[0] == '\0')) &&
-         (!claim->selects || model_selector_matches(&claim->selector, &disk->labels)));
+         (!claim->selects || model_selector_matches(claim->selector, &disk->labels)));
     return is_wanted && is_reserved_for(disk, key, uid) &&
            (!named || strcmp(claim->volume, disk->name) == 0) &&
            claim->size_bytes <= disk->size_bytes && (claim->modes & ~disk->modes) == 0;

@@ -22,37 +22,24 @@ bool model_pairs_contain(const struct model_pairs *pairs, const struct model_pai
     return true;
 }
 
-static bool value_listed(const struct model_selector_expression *expression, const char *value)
+bool model_requirement_matches(const struct kube_label_selector_requirement *requirement,
+                               const char *value)
 {
-    for (size_t i = 0; i < expression->values_count; i++)
-        if (strcmp(expression->values[i], value) == 0)
-            return true;
-    return false;
+    const enum kube_operator test = requirement->operator;
+    if (value == NULL)
+        return test == KUBE_OPERATOR_NOT_IN || test == KUBE_OPERATOR_DOES_NOT_EXIST;
+    return test == KUBE_OPERATOR_EXISTS ||
+           test == (model_strings_contain(&requirement->values, value) ? KUBE_OPERATOR_IN
+                                                                       : KUBE_OPERATOR_NOT_IN);
 }
 
-static bool expression_matches(const struct model_selector_expression *expression,
-                               const struct model_pairs *labels)
-{
-    const char *value = model_pairs_get(labels, expression->key);
-    switch (expression->operator) {
-    case MODEL_SELECTOR_IN:
-        return value != NULL && value_listed(expression, value);
-    case MODEL_SELECTOR_NOT_IN: /* As in Kubernetes, a missing label also matches. */
-        return value == NULL || !value_listed(expression, value);
-    case MODEL_SELECTOR_EXISTS:
-        return value != NULL;
-    case MODEL_SELECTOR_DOES_NOT_EXIST:
-        return value == NULL;
-    }
-    return false;
-}
-
-bool model_selector_matches(const struct model_selector *selector, const struct model_pairs *labels)
+bool model_selector_matches(const struct kube_label_selector *selector,
+                            const struct model_pairs *labels)
 {
     if (!model_pairs_contain(labels, &selector->match_labels))
         return false;
-    for (size_t i = 0; i < selector->expressions_count; i++)
-        if (!expression_matches(&selector->expressions[i], labels))
+    KUBE_FOREACH (requirement, selector->match_expressions)
+        if (!model_requirement_matches(requirement, model_pairs_get(labels, requirement->key)))
             return false;
     return true;
 }
@@ -69,12 +56,13 @@ bool model_host_port_conflicts(const struct model_host_port *a, const struct mod
             strcmp(a->host_ip, b->host_ip) == 0);
 }
 
-bool model_toleration_matches(const struct model_toleration *toleration, const char *taint_key,
-                              const char *taint_value, enum model_taint_effect effect)
+bool model_toleration_matches(const struct kube_toleration *toleration, const char *taint_key,
+                              const char *taint_value, enum kube_taint_effect effect)
 {
-    if (toleration->effect != MODEL_TAINT_ANY && toleration->effect != effect)
+    if (toleration->effect != KUBE_TAINT_EFFECT_UNSET && toleration->effect != effect)
         return false;
     if (toleration->key[0] != '\0' && strcmp(toleration->key, taint_key) != 0)
         return false;
-    return toleration->exists || strcmp(toleration->value, taint_value) == 0;
+    return toleration->operator== KUBE_TOLERATION_OPERATOR_EXISTS ||
+           strcmp(toleration->value, taint_value) == 0;
 }

@@ -6,6 +6,7 @@
 
 #include "admission/pod_security.h"
 #include "admission/resource_amounts.h"
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -215,28 +216,14 @@ static void decode_host_ports(struct model_decoder *decoder, const json_t *pod_s
     workload->host_ports = ports;
 }
 
-static void decode_tolerations(struct model_decoder *decoder, const json_t *pod_spec,
+static void decode_tolerations(struct model_arena *arena, const struct kube_pod_spec *spec,
                                struct model_workload *workload)
 {
-    static const char *const effects[] = {"", "NoSchedule", "PreferNoSchedule", "NoExecute", NULL};
-    static const char *const operators[] = {"Equal", "Exists", NULL};
-    const json_t *list = model_decode_list(decoder, pod_spec, "tolerations");
-    size_t count = json_array_size(list);
-    struct model_toleration *tolerations =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_toleration, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        tolerations[i] = (struct model_toleration){
-            .key = model_decode_text(decoder, item, "key"),
-            .value = model_decode_text(decoder, item, "value"),
-            .exists = model_decode_choice(decoder, item, "operator", operators, 0) == 1,
-            .effect = (enum model_taint_effect)model_decode_choice(decoder, item, "effect", effects,
-                                                                   MODEL_TAINT_ANY),
-            .seconds = model_decode_integer(decoder, item, "tolerationSeconds",
-                                            MODEL_TOLERATE_FOREVER, INT64_MIN, INT64_MAX)};
-    }
-    workload->tolerations = tolerations;
-    workload->tolerations_count = count;
+    const struct kube_toleration **items =
+        MODEL_ARENA_ARRAY(arena, const struct kube_toleration *, spec->tolerations.count);
+    KUBE_FOREACH (toleration, spec->tolerations)
+        items[workload->tolerations.count++] = KUBE_COPY(arena, toleration);
+    workload->tolerations.items = items;
 }
 
 static int compare_claims(const void *a, const void *b)
@@ -357,9 +344,12 @@ static void decode_pod(struct model_decoder *decoder, const json_t *template,
     workload->requests = pod_requests(decoder, spec);
     workload->best_effort = strcmp(model_qos_class(spec), "BestEffort") == 0;
     decode_host_ports(decoder, spec, workload);
-    decode_tolerations(decoder, spec, workload);
+    KUBE_LOCAL_TREE(pod_spec, typed, spec);
+    if (typed->invalid_field != NULL)
+        model_decode_fail(decoder, typed->invalid_field);
+    decode_tolerations(&decoder->arena, typed, workload);
     workload->node_selector = model_decode_pairs(decoder, spec, "nodeSelector");
-    model_decode_affinity(decoder, spec, workload);
+    model_decode_affinity(&decoder->arena, typed, workload);
     decode_claims(decoder, spec, claim_templates, workload);
     decode_sources(decoder, spec, workload);
     workload->has_data = has_data(spec) || json_array_size(claim_templates) > 0;
@@ -405,6 +395,7 @@ int model_workload_decode(struct bytes canonical, struct model_workload *ret_wor
         .name = model_decode_text(&decoder, meta, "name"),
         .labels = model_decode_pairs(&decoder, meta, "labels"),
         .replicas = 1,
+        .selector = &kube_label_selector_unset,
         .packs = is_annotated(meta, MODEL_ANNOTATION_PLACEMENT, "pack"),
         .no_rebalance = is_annotated(meta, MODEL_ANNOTATION_REBALANCE, "never"),
         .template_hash = template_hash(template == root, template),
@@ -423,9 +414,33 @@ int model_workload_decode(struct bytes canonical, struct model_workload *ret_wor
     json_decref(root);
     if (model_decode_end(&decoder, error) != 0)
         return -1;
-    workload.memory = decoder.arena.chunks;
+    workload.arena = decoder.arena;
     *ret_workload = workload;
     return 0;
+}
+
+static void free_shared_workload(void *workload)
+{
+    model_workload_fini(workload);
+    mem_free(workload);
+}
+
+const struct model_workload *model_workload_shared(struct bytes canonical, struct memo *memo)
+{
+    static const char key;
+    if (canonical.size_bytes == 0)
+        return NULL;
+    ASSERT(memo->source == NULL || memo->source == canonical.data);
+    const struct model_workload *known = memo_get(memo, &key);
+    if (known == NULL) {
+        struct model_workload *workload = MEM_NEW(struct model_workload);
+        (void)model_workload_decode(canonical, workload,
+                                    &ERROR_INIT); /* A failure leaves it zeroed. */
+        memo_put(memo, &key, workload, sizeof(*workload) + workload->arena.size_bytes,
+                 free_shared_workload);
+        known = workload;
+    }
+    return known->name != NULL ? known : NULL;
 }
 
 bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number)
@@ -445,8 +460,8 @@ bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number
 
 void model_workload_fini(struct model_workload *workload)
 {
-    model_arena_free(workload->memory);
-    *workload = (struct model_workload){.memory = NULL};
+    model_arena_free(workload->arena.chunks);
+    *workload = (struct model_workload){.name = NULL};
 }
 
 bool model_has_claim_templates(const struct model_workload *spec)

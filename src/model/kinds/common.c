@@ -101,7 +101,7 @@ void model_cell_selector(const json_t *object, struct model_cell *cell)
 
 /* Appends the first label that the selector requires but `labels` lacks. Appends nothing if the
  * mismatch is only in matchExpressions. */
-static void describe_mismatch(const struct model_selector *selector,
+static void describe_mismatch(const struct kube_label_selector *selector,
                               const struct model_pairs *labels, struct buf *text)
 {
     for (size_t i = 0; i < selector->match_labels.count; i++) {
@@ -118,21 +118,19 @@ void model_check_selection(struct model_checker *checker, const json_t *object,
                            const struct model_path *path)
 {
     const json_t *template = json_object_get(object, "template");
-    struct model_decoder decoder = {.invalid_field = ""};
-    struct model_selector selector = model_decode_selector(&decoder, object, "selector");
-    struct model_pairs labels =
-        model_decode_pairs(&decoder, json_object_get(template, "metadata"), "labels");
-    if (decoder.invalid_field[0] == '\0' && !model_selector_matches(&selector, &labels)) {
+    KUBE_LOCAL_TREE(label_selector, selector, json_object_get(object, "selector"));
+    KUBE_LOCAL_TREE(object_meta, metadata, json_object_get(template, "metadata"));
+    if (selector->invalid_field == NULL && metadata->invalid_field == NULL &&
+        !model_selector_matches(selector, &metadata->labels)) {
         struct buf detail;
         buf_init(&detail, 1024);
-        describe_mismatch(&selector, &labels, &detail);
+        describe_mismatch(selector, &metadata->labels, &detail);
         const struct model_path *meta =
             MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "metadata");
         model_check_report(checker, MODEL_PATH_KEY(meta, "labels"), MODEL_REASON_INVALID,
                            "do not match spec.selector%s", buf_text(&detail));
         buf_fini(&detail);
     }
-    model_arena_free(decoder.arena.chunks);
 }
 
 void model_check_long_running(struct model_checker *checker, const json_t *object,

@@ -49,20 +49,15 @@ bool model_controller_of(struct bytes object, struct model_owner *ret_owner)
 bool model_workload_selects(const struct model_kind_info *kind, struct bytes workload,
                             struct bytes object)
 {
-    struct model_decoder decoder = {.invalid_field = ""};
-    struct model_selector selector = {.match_labels.count = 0};
-    model_json_prepare();
-    json_t *given = slice_parse(slice_member(slice_from_member(workload, "spec"), "selector"));
-    bool is_empty = json_object_size(given) == 0;
-    json_auto_t *spec = model_json_require(json_pack("{s:o?}", "selector", given));
-    if (rules[kind->kind].has_plain_selector)
-        selector.match_labels = model_decode_pairs(&decoder, spec, "selector");
-    else
-        selector = model_decode_selector(&decoder, spec, "selector");
-    bool selects = !is_empty && decoder.invalid_field[0] == '\0' &&
-                   model_selector_matches_object(&selector, object);
-    model_arena_free(decoder.arena.chunks);
-    return selects;
+    const struct bytes given = slice_member(slice_from_member(workload, "spec"), "selector");
+    buf_auto_t text = BUF_INIT;
+    if (given.size_bytes <= 2)
+        return false;
+    buf_printf(&text, rules[kind->kind].has_plain_selector ? "{\"matchLabels\":%.*s}" : "%.*s",
+               (int)given.size_bytes, given.data);
+    KUBE_LOCAL(label_selector, selector, bytes_of_buf(&text));
+    return kube_check(selector, &ERROR_INIT) == 0 &&
+           model_selector_matches_object(selector, object);
 }
 
 int64_t model_replicas_of(struct bytes object)

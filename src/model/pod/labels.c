@@ -55,37 +55,30 @@ static bool pod_label_is(const struct model_pod_labels *pod, const char *key, co
     return (own != NULL && strcmp(own, value) == 0) == is_equal || has_any_value(pod, key);
 }
 
-bool model_pod_labels_match(const struct model_selector *selector,
+bool model_pod_labels_match(const struct kube_label_selector *selector,
                             const struct model_pod_labels *pod)
 {
-    for (size_t i = 0; i < selector->match_labels.count; i++) {
-        const struct model_pair *wanted = &selector->match_labels.items[i];
-        if (!pod_label_is(pod, wanted->key, wanted->value, true))
+    KUBE_FOREACH (wanted, selector->match_labels)
+        if (!pod_label_is(pod, wanted.key, wanted.value, true))
             return false;
-    }
-    for (size_t i = 0; i < selector->expressions_count; i++) {
+    KUBE_FOREACH (requirement, selector->match_expressions) {
         buf_auto_t text = BUF_INIT;
-        const struct model_selector one = {.expressions = &selector->expressions[i],
-                                           .expressions_count = 1};
-        const char *key = selector->expressions[i].key;
-        const struct model_pair label = {key, pod_label_value(pod, key, &text)};
-        if (!has_any_value(pod, key) &&
-            !model_selector_matches(&one, &(struct model_pairs){&label, label.value != NULL}))
+        if (!has_any_value(pod, requirement->key) &&
+            !model_requirement_matches(requirement, pod_label_value(pod, requirement->key, &text)))
             return false;
     }
     return true;
 }
 
 /* As in Kubernetes, a label that the owner lacks is skipped. */
-static bool label_keys_match(const char *const *keys, size_t count, bool is_equal,
+static bool label_keys_match(struct model_strings keys, bool is_equal,
                              const struct model_pod_labels *owner,
                              const struct model_pod_labels *pod)
 {
-    for (size_t i = 0; i < count; i++) {
+    KUBE_FOREACH (key, keys) {
         buf_auto_t text = BUF_INIT;
-        const char *value = pod_label_value(owner, keys[i], &text);
-        if (value != NULL && !has_any_value(owner, keys[i]) &&
-            !pod_label_is(pod, keys[i], value, is_equal))
+        const char *value = pod_label_value(owner, key, &text);
+        if (value != NULL && !has_any_value(owner, key) && !pod_label_is(pod, key, value, is_equal))
             return false;
     }
     return true;
@@ -94,21 +87,21 @@ static bool label_keys_match(const char *const *keys, size_t count, bool is_equa
 bool model_rule_selects(const struct model_pod_rule *rule, const struct model_pod_labels *owner,
                         const struct model_pod_labels *pod)
 {
-    return !rule->counts_none && model_pod_labels_match(&rule->selector, pod) &&
-           label_keys_match(rule->match_keys, rule->match_keys_count, true, owner, pod) &&
-           label_keys_match(rule->mismatch_keys, rule->mismatch_keys_count, false, owner, pod);
+    return rule->selector->is_set && model_pod_labels_match(rule->selector, pod) &&
+           label_keys_match(rule->match_keys, true, owner, pod) &&
+           label_keys_match(rule->mismatch_keys, false, owner, pod);
 }
 
 bool model_rule_reads_slot(const struct model_pod_rule *rule, const struct model_pod_labels *pod)
 {
     bool reads = false;
-    for (size_t i = 0; i < rule->selector.match_labels.count; i++)
-        reads = reads || is_slot_label(pod, rule->selector.match_labels.items[i].key);
-    for (size_t i = 0; i < rule->selector.expressions_count; i++)
-        reads = reads || is_slot_label(pod, rule->selector.expressions[i].key);
-    for (size_t i = 0; i < rule->match_keys_count; i++)
-        reads = reads || is_slot_label(pod, rule->match_keys[i]);
-    for (size_t i = 0; i < rule->mismatch_keys_count; i++)
-        reads = reads || is_slot_label(pod, rule->mismatch_keys[i]);
+    KUBE_FOREACH (label, rule->selector->match_labels)
+        reads = reads || is_slot_label(pod, label.key);
+    KUBE_FOREACH (requirement, rule->selector->match_expressions)
+        reads = reads || is_slot_label(pod, requirement->key);
+    KUBE_FOREACH (key, rule->match_keys)
+        reads = reads || is_slot_label(pod, key);
+    KUBE_FOREACH (key, rule->mismatch_keys)
+        reads = reads || is_slot_label(pod, key);
     return reads;
 }

@@ -52,7 +52,7 @@ START_TEST(a_deployment_decodes_with_its_defaults)
     ck_assert_uint_eq(workload.progress_deadline_seconds, 600);
     ck_assert_uint_eq(workload.revision_history_limit, 10);
     ck_assert_uint_eq(workload.template_labels.count, 2);
-    ck_assert(model_selector_matches(&workload.selector, &workload.template_labels));
+    ck_assert(model_selector_matches(workload.selector, &workload.template_labels));
     ck_assert_uint_eq(workload.requests.cpu_milli, 0);
     ck_assert_uint_eq(workload.grace_seconds, 30);
     ck_assert_int_eq(workload.restart_policy, MODEL_RESTART_ALWAYS);
@@ -75,14 +75,14 @@ START_TEST(a_pod_decodes_as_one_replica)
     ck_assert_uint_eq(workload.grace_seconds, 0);
     ck_assert_uint_eq(workload.node_selector.count, 2);
     ck_assert_str_eq(workload.node_selector.items[0].key, "arch");
-    ck_assert_uint_eq(workload.tolerations_count, 2);
-    ck_assert(workload.tolerations[0].exists);
-    ck_assert_int_eq(workload.tolerations[0].effect, MODEL_TAINT_NO_EXECUTE);
-    ck_assert_int_eq(workload.tolerations[0].seconds, 5);
-    ck_assert(!workload.tolerations[1].exists);
-    ck_assert_str_eq(workload.tolerations[1].value, "c");
-    ck_assert_int_eq(workload.tolerations[1].effect, MODEL_TAINT_ANY);
-    ck_assert_int_eq(workload.tolerations[1].seconds, MODEL_TOLERATE_FOREVER);
+    ck_assert_uint_eq(workload.tolerations.count, 2);
+    ck_assert(workload.tolerations.items[0]->operator== KUBE_TOLERATION_OPERATOR_EXISTS);
+    ck_assert_int_eq(workload.tolerations.items[0]->effect, KUBE_TAINT_EFFECT_NO_EXECUTE);
+    ck_assert_int_eq(workload.tolerations.items[0]->toleration_seconds, 5);
+    ck_assert(workload.tolerations.items[1]->operator!= KUBE_TOLERATION_OPERATOR_EXISTS);
+    ck_assert_str_eq(workload.tolerations.items[1]->value, "c");
+    ck_assert_int_eq(workload.tolerations.items[1]->effect, KUBE_TAINT_EFFECT_UNSET);
+    ck_assert(!workload.tolerations.items[1]->has_toleration_seconds);
     model_workload_fini(&workload);
 }
 END_TEST

@@ -255,33 +255,36 @@ START_TEST(selectors_match_as_in_kubernetes)
     static const char *const back[] = {"back"};
     static const struct {
         const char *key;
-        enum model_selector_operator operator;
+        enum kube_operator operator;
         const char *const *values;
         size_t values_count;
         bool matches;
     } cases[] = {
-        {"tier", MODEL_SELECTOR_IN, front_back, 2, true},
-        {"tier", MODEL_SELECTOR_IN, back, 1, false},
-        {"none", MODEL_SELECTOR_IN, back, 1, false},
-        {"tier", MODEL_SELECTOR_NOT_IN, front_back, 2, false},
-        {"tier", MODEL_SELECTOR_NOT_IN, back, 1, true},
-        {"none", MODEL_SELECTOR_NOT_IN, back, 1, true},
-        {"zone", MODEL_SELECTOR_EXISTS, NULL, 0, true},
-        {"none", MODEL_SELECTOR_EXISTS, NULL, 0, false},
-        {"zone", MODEL_SELECTOR_DOES_NOT_EXIST, NULL, 0, false},
-        {"none", MODEL_SELECTOR_DOES_NOT_EXIST, NULL, 0, true},
+        {"tier", KUBE_OPERATOR_IN, front_back, 2, true},
+        {"tier", KUBE_OPERATOR_IN, back, 1, false},
+        {"none", KUBE_OPERATOR_IN, back, 1, false},
+        {"tier", KUBE_OPERATOR_NOT_IN, front_back, 2, false},
+        {"tier", KUBE_OPERATOR_NOT_IN, back, 1, true},
+        {"none", KUBE_OPERATOR_NOT_IN, back, 1, true},
+        {"zone", KUBE_OPERATOR_EXISTS, NULL, 0, true},
+        {"none", KUBE_OPERATOR_EXISTS, NULL, 0, false},
+        {"zone", KUBE_OPERATOR_DOES_NOT_EXIST, NULL, 0, false},
+        {"none", KUBE_OPERATOR_DOES_NOT_EXIST, NULL, 0, true},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct model_selector_expression expression = {cases[i].key, cases[i].operator,
-                                                       cases[i].values, cases[i].values_count};
-        struct model_selector selector = {.expressions = &expression, .expressions_count = 1};
+        const struct kube_label_selector_requirement requirement = {
+            .key = cases[i].key,
+            .operator= cases[i].operator,
+            .values = {cases[i].values, cases[i].values_count} },
+            *item = &requirement;
+        struct kube_label_selector selector = {.match_expressions = {&item, 1}};
         ck_assert_msg(model_selector_matches(&selector, &labels) == cases[i].matches, "case %zu",
                       i);
     }
-    struct model_selector none = {.expressions = NULL};
+    struct kube_label_selector none = kube_label_selector_unset;
     ck_assert(model_selector_matches(&none, &labels));
     struct model_pair wanted[] = {{"app", "web"}, {"tier", "back"}};
-    struct model_selector both = {.match_labels = {wanted, 2}};
+    struct kube_label_selector both = {.match_labels = {wanted, 2}};
     ck_assert(!model_selector_matches(&both, &labels));
     both.match_labels.count = 1;
     ck_assert(model_selector_matches(&both, &labels));
@@ -293,21 +296,25 @@ END_TEST
 START_TEST(tolerations_match_as_in_kubernetes)
 {
     static const struct {
-        struct model_toleration toleration;
+        struct kube_toleration toleration;
         bool matches; /* Whether it tolerates a=b:NoSchedule. */
     } cases[] = {
-        {{"a", "b", false, MODEL_TAINT_NO_SCHEDULE, 0}, true},
-        {{"a", "b", false, MODEL_TAINT_ANY, 0}, true},
-        {{"a", "c", false, MODEL_TAINT_ANY, 0}, false},
-        {{"a", "b", false, MODEL_TAINT_NO_EXECUTE, 0}, false},
-        {{"a", "", true, MODEL_TAINT_ANY, 0}, true},
-        {{"", "", true, MODEL_TAINT_ANY, 0}, true},
-        {{"", "", true, MODEL_TAINT_NO_EXECUTE, 0}, false},
-        {{"b", "", true, MODEL_TAINT_ANY, 0}, false},
-    };
+        {{.key = "a", .value = "b", .effect = KUBE_TAINT_EFFECT_NO_SCHEDULE}, true},
+        {{.key = "a", .value = "b"}, true}, {{.key = "a", .value = "c"}, false},
+        {{.key = "a", .value = "b", .effect = KUBE_TAINT_EFFECT_NO_EXECUTE}, false},
+        {{.key = "a", .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS }, true},
+         {{.key = "", .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS }, true},
+          {{.key = "",
+            .value = "",
+            .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
+            .effect = KUBE_TAINT_EFFECT_NO_EXECUTE},
+           false},
+          {
+              {.key = "b", .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS }, false},
+         };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
         ck_assert_msg(model_toleration_matches(&cases[i].toleration, "a", "b",
-                                               MODEL_TAINT_NO_SCHEDULE) == cases[i].matches,
+                                               KUBE_TAINT_EFFECT_NO_SCHEDULE) == cases[i].matches,
                       "case %zu", i);
 }
 END_TEST

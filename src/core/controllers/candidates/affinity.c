@@ -258,7 +258,7 @@ static void recount_for_slot(const struct control_view *view, uint32_t ordinal,
     for (size_t i = 0; i < affinity->count; i++) {
         const struct model_pod_rule *rule = affinity->rules[i].rule;
         match_own_pods(view, &affinity->pod, &affinity->rules[i]);
-        if (rule->match_keys_count + rule->mismatch_keys_count == 0)
+        if (rule->match_keys.count + rule->mismatch_keys.count == 0)
             continue;
         add_own_rule(view, rule, affinity);
         affinity_rule_fini(&affinity->rules[i]);

@@ -28,22 +28,22 @@ static bool selects_namespace(const struct rule_scope *scope, struct bytes name)
             ? store_object(scope->view->store, model_key_format(&namespace_key, key))
             : NULL;
     if (object != NULL)
-        return model_selector_matches_object(&scope->rule->namespace_selector, object->body);
+        return model_selector_matches_object(scope->rule->namespace_selector, object->body);
     /* Without a Namespace object, match only the label that every namespace has. */
     const struct model_pair own = {"kubernetes.io/metadata.name", text};
-    return model_selector_matches(&scope->rule->namespace_selector,
+    return model_selector_matches(scope->rule->namespace_selector,
                                   &(struct model_pairs){.items = &own, .count = 1});
 }
 
 static bool matches_namespace(const struct rule_scope *scope, struct bytes name)
 {
     const struct model_pod_rule *rule = scope->rule;
-    for (size_t i = 0; i < rule->namespaces_count; i++)
-        if (bytes_equal(bytes_of_string(rule->namespaces[i]), name))
+    for (size_t i = 0; i < rule->namespaces.count; i++)
+        if (bytes_equal(bytes_of_string(rule->namespaces.items[i]), name))
             return true;
-    if (rule->selects_namespaces)
+    if (rule->namespace_selector->is_set)
         return selects_namespace(scope, name);
-    return rule->namespaces_count == 0 && bytes_equal(namespace_of(scope->owner), name);
+    return rule->namespaces.count == 0 && bytes_equal(namespace_of(scope->owner), name);
 }
 
 bool rule_scope_includes(struct rule_scope *scope, const struct control_workload *workload)

@@ -25,7 +25,7 @@ static bool tally_budget_pod(void *context, const struct store_assignment_brief 
 {
     struct budget_tally *tally = context;
     const struct pod_traits pod = pod_traits_of(tally->control, tally->workload, assignment);
-    if (model_pod_labels_match(&tally->budget->selector, &pod.labels)) {
+    if (model_pod_labels_match(tally->budget->selector, &pod.labels)) {
         tally->pods.count++;
         tally->pods.healthy_count +=
             assignment->ready && !assignment->awaited && !assignment->wants_move;
@@ -83,7 +83,7 @@ static bool take_from_budget(void *context, const struct store_object *object)
     }
     struct known_budget *budget = &budgets->items[search->at];
     if (!budget->spec.selects ||
-        !model_pod_labels_match(&budget->spec.selector, &search->pod->labels))
+        !model_pod_labels_match(budget->spec.selector, &search->pod->labels))
         return true;
     if (!budget->is_counted)
         budget->allowed_count = disruptions_allowed(search->ctx, budget);

@@ -118,19 +118,19 @@ bool spec_has_required_rule(const struct model_workload *spec)
 #define ONCE_TOLERATION_S 300
 
 /* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
-static const struct model_toleration *find_toleration(const struct model_workload *spec,
-                                                      const char *taint)
+static const struct kube_toleration *find_toleration(const struct model_workload *spec,
+                                                     const char *taint)
 {
-    for (size_t i = 0; i < spec->tolerations_count; i++)
-        if (model_toleration_matches(&spec->tolerations[i], taint, "", MODEL_TAINT_NO_EXECUTE))
-            return &spec->tolerations[i];
+    KUBE_FOREACH (toleration, spec->tolerations)
+        if (model_toleration_matches(toleration, taint, "", KUBE_TAINT_EFFECT_NO_EXECUTE))
+            return toleration;
     return NULL;
 }
 
 uint32_t spec_toleration_s(const struct control_workload *workload,
                            const struct model_workload *spec)
 {
-    const struct model_toleration *toleration =
+    const struct kube_toleration *toleration =
         find_toleration(spec, "node.kubernetes.io/unreachable");
     if (toleration == NULL)
         toleration = find_toleration(spec, "node.kubernetes.io/not-ready");
@@ -138,10 +138,11 @@ uint32_t spec_toleration_s(const struct control_workload *workload,
         return 0;
     if (toleration == NULL)
         return workload->once.applies ? ONCE_TOLERATION_S : 0;
-    if (toleration->seconds <= 0)
+    const int64_t seconds = toleration->has_toleration_seconds ? toleration->toleration_seconds
+                                                               : MODEL_TOLERATE_FOREVER;
+    if (seconds <= 0)
         return 0;
-    return toleration->seconds < TOLERATION_FOREVER ? (uint32_t)toleration->seconds
-                                                    : TOLERATION_FOREVER;
+    return seconds < TOLERATION_FOREVER ? (uint32_t)seconds : TOLERATION_FOREVER;
 }
 
 uint32_t pod_toleration_s(const struct control_workload *workload, uint64_t template_hash,
@@ -293,7 +294,7 @@ static bool profile_pod(void *context, const struct store_assignment_brief *pod)
     admitted.ordinal = pod->ordinal;
     if (object != NULL &&
         (!model_pairs_contain(&object->labels, &admitted.pairs) ||
-         !model_pod_labels_match(&(struct model_selector){.match_labels = object->labels},
+         !model_pod_labels_match(&(struct kube_label_selector){.match_labels = object->labels},
                                  &admitted)))
         pass->relabeled = hash64_pair(pass->relabeled, object->hlc) | 1;
     return true;

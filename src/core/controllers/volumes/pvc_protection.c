@@ -36,7 +36,7 @@ static bool decode_template(struct user_search *search, struct bytes body)
     struct error ignored = ERROR_INIT;
     search->cost_bytes += 2 * body.size_bytes; /* Finding the body may have decoded it too. */
     model_workload_fini(&search->spec);
-    search->spec = (struct model_workload){.memory = NULL};
+    search->spec = (struct model_workload){.name = NULL};
     return body.size_bytes > 0 && model_workload_decode(body, &search->spec, &ignored) == 0;
 }
 

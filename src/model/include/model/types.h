@@ -12,29 +12,11 @@
 /* Returns true if `pairs` contains every pair in `wanted`, as a nodeSelector requires. */
 bool model_pairs_contain(const struct model_pairs *pairs, const struct model_pairs *wanted);
 
-enum model_selector_operator {
-    MODEL_SELECTOR_IN = 0,
-    MODEL_SELECTOR_NOT_IN,
-    MODEL_SELECTOR_EXISTS,
-    MODEL_SELECTOR_DOES_NOT_EXIST,
-};
-
-struct model_selector_expression {
-    const char *key;
-    enum model_selector_operator operator;
-    const char *const *values;
-    size_t values_count;
-};
-
-/* A label selector. All of `match_labels` and `expressions` must match; an empty selector matches
- * everything. */
-struct model_selector {
-    struct model_pairs match_labels;
-    const struct model_selector_expression *expressions;
-    size_t expressions_count;
-};
-
-bool model_selector_matches(const struct model_selector *selector,
+/* `value` is that of the requirement's label, or NULL if the label is missing. */
+bool model_requirement_matches(const struct kube_label_selector_requirement *requirement,
+                               const char *value);
+/* An empty or unset selector matches everything. */
+bool model_selector_matches(const struct kube_label_selector *selector,
                             const struct model_pairs *labels);
 
 enum model_protocol {
@@ -59,26 +41,11 @@ bool model_host_port_conflicts(const struct model_host_port *a, const struct mod
 /* A bitmask of the privileges that a pod requests (model/admission/pod_security.h). */
 typedef uint32_t model_privileges_t;
 
-enum model_taint_effect {
-    MODEL_TAINT_ANY = 0, /* Matches every effect. Valid only in a toleration. */
-    MODEL_TAINT_NO_SCHEDULE,
-    MODEL_TAINT_PREFER_NO_SCHEDULE,
-    MODEL_TAINT_NO_EXECUTE,
-};
-
 #define MODEL_TOLERATE_FOREVER INT64_MAX
 
-struct model_toleration {
-    const char *key; /* If `exists` is set, "" matches every key. */
-    const char *value;
-    bool exists; /* True for the operator Exists, false for Equal. */
-    enum model_taint_effect effect;
-    int64_t seconds; /* tolerationSeconds, or MODEL_TOLERATE_FOREVER if unset. */
-};
-
-/* Returns true if the toleration matches the taint. `effect` must not be MODEL_TAINT_ANY. */
-bool model_toleration_matches(const struct model_toleration *toleration, const char *taint_key,
-                              const char *taint_value, enum model_taint_effect effect);
+/* Returns true if the toleration matches the taint. `effect` must be set. */
+bool model_toleration_matches(const struct kube_toleration *toleration, const char *taint_key,
+                              const char *taint_value, enum kube_taint_effect effect);
 
 /* An extended resource such as nvidia.com/gpu, in whole units. */
 struct model_resource {

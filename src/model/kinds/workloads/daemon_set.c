@@ -10,17 +10,16 @@
  * keep running on unhealthy nodes. */
 static const struct {
     const char *key;
-    const char *effect;
-    enum model_taint_effect effect_kind;
+    enum kube_taint_effect effect;
     bool host_network; /* Add this toleration only to pods with hostNetwork. */
 } automatic[] = {
-    {"node.kubernetes.io/not-ready", "NoExecute", MODEL_TAINT_NO_EXECUTE, false},
-    {"node.kubernetes.io/unreachable", "NoExecute", MODEL_TAINT_NO_EXECUTE, false},
-    {"node.kubernetes.io/disk-pressure", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
-    {"node.kubernetes.io/memory-pressure", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
-    {"node.kubernetes.io/pid-pressure", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
-    {"node.kubernetes.io/unschedulable", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, false},
-    {"node.kubernetes.io/network-unavailable", "NoSchedule", MODEL_TAINT_NO_SCHEDULE, true},
+    {"node.kubernetes.io/not-ready", KUBE_TAINT_EFFECT_NO_EXECUTE, false},
+    {"node.kubernetes.io/unreachable", KUBE_TAINT_EFFECT_NO_EXECUTE, false},
+    {"node.kubernetes.io/disk-pressure", KUBE_TAINT_EFFECT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/memory-pressure", KUBE_TAINT_EFFECT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/pid-pressure", KUBE_TAINT_EFFECT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/unschedulable", KUBE_TAINT_EFFECT_NO_SCHEDULE, false},
+    {"node.kubernetes.io/network-unavailable", KUBE_TAINT_EFFECT_NO_SCHEDULE, true},
 };
 
 /* ---- cross-field validation */
@@ -98,20 +97,23 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 
 static void add_tolerations(struct model_decoder *decoder, struct model_workload *workload)
 {
-    size_t count = workload->tolerations_count;
-    struct model_toleration *all =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_toleration, count + MODEL_COUNT(automatic));
-    for (size_t i = 0; i < count; i++)
-        all[i] = workload->tolerations[i];
-    for (size_t i = 0; i < MODEL_COUNT(automatic); i++)
+    size_t count = 0;
+    const struct kube_toleration **all =
+        MODEL_ARENA_ARRAY(&decoder->arena, const struct kube_toleration *,
+                          workload->tolerations.count + MODEL_COUNT(automatic));
+    struct kube_toleration *added =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct kube_toleration, MODEL_COUNT(automatic));
+    KUBE_FOREACH (toleration, workload->tolerations)
+        all[count++] = toleration;
+    for (size_t i = 0; i < MODEL_COUNT(automatic); i++) {
+        added[i] = (struct kube_toleration){.key = automatic[i].key,
+                                            .value = "",
+                                            .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
+                                            .effect = automatic[i].effect};
         if (workload->host_network || !automatic[i].host_network)
-            all[count++] = (struct model_toleration){.key = automatic[i].key,
-                                                     .value = "",
-                                                     .exists = true,
-                                                     .effect = automatic[i].effect_kind,
-                                                     .seconds = MODEL_TOLERATE_FOREVER};
-    workload->tolerations = all;
-    workload->tolerations_count = count;
+            all[count++] = &added[i];
+    }
+    workload->tolerations = (struct kube_toleration_list){all, count};
 }
 
 static void decode(struct model_decoder *decoder, const json_t *spec,
@@ -137,9 +139,9 @@ static void individualize(const json_t *object, const struct model_pod_identity 
     for (size_t i = 0; i < MODEL_COUNT(automatic); i++)
         if (host_network || !automatic[i].host_network)
             (void)json_array_append_new(
-                tolerations,
-                model_json_require(json_pack("{s:s, s:s, s:s}", "key", automatic[i].key, "operator",
-                                             "Exists", "effect", automatic[i].effect)));
+                tolerations, model_json_require(json_pack(
+                                 "{s:s, s:s, s:s}", "key", automatic[i].key, "operator", "Exists",
+                                 "effect", kube_taint_effect_names[automatic[i].effect])));
 }
 
 /* ---- Columns */

@@ -74,8 +74,8 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                           "delete the ReplicaSet first or use another name");
 }
 
-static void decode_count(struct model_decoder *decoder, const json_t *spec,
-                         struct model_workload *workload)
+static void decode(struct model_decoder *decoder, const json_t *spec,
+                   struct model_workload *workload)
 {
     /* A ReplicaSet that records a Deployment's revision has no replicas field, so it gets 0
      * pods. */
@@ -85,20 +85,6 @@ static void decode_count(struct model_decoder *decoder, const json_t *spec,
         (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
     /* When a pod must move to another node, start its replacement first. */
     workload->strategy.surge = (struct model_int_or_percent){.amount = 1};
-}
-
-static void decode_set(struct model_decoder *decoder, const json_t *spec,
-                       struct model_workload *workload)
-{
-    decode_count(decoder, spec, workload);
-    workload->selector = model_decode_selector(decoder, spec, "selector");
-}
-
-static void decode_controller(struct model_decoder *decoder, const json_t *spec,
-                              struct model_workload *workload)
-{
-    decode_count(decoder, spec, workload);
-    workload->selector.match_labels = model_decode_pairs(decoder, spec, "selector");
 }
 
 /* clang-format off */
@@ -130,7 +116,7 @@ const struct model_kind_info model_kind_replicaset = {
     .scalable = true,
     .revision_label = "pod-template-hash",
     .pod_keys = pod_keys,
-    .decode = decode_set,
+    .decode = decode,
     .schema = &model_schema_replica_set,
     .check_update = check_update,
     MODEL_LIST(columns),
@@ -148,7 +134,7 @@ const struct model_kind_info model_kind_replicationcontroller = {
     .writable = true,
     .scalable = true,
     .pod_keys = pod_keys,
-    .decode = decode_controller,
+    .decode = decode,
     .schema = &model_schema_replication_controller,
     MODEL_LIST(columns),
     .selectable = selectable,

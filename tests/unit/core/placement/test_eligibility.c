@@ -36,15 +36,22 @@ static struct wire_device_count devices[] = {{.name = BYTES("example.com/fpga"),
     {.items = (const struct model_pair[]){__VA_ARGS__},                                            \
      .count = sizeof((const struct model_pair[]){__VA_ARGS__}) / sizeof(struct model_pair)}
 #define TOLERATIONS(...)                                                                           \
-    .tolerations = (const struct model_toleration[]){__VA_ARGS__},                                 \
-    .tolerations_count =                                                                           \
-        sizeof((const struct model_toleration[]){__VA_ARGS__}) / sizeof(struct model_toleration)
+    .tolerations = {(const struct kube_toleration *const[]){__VA_ARGS__},                          \
+                    sizeof((const void *[]){__VA_ARGS__}) / sizeof(void *)}
 #define EXTENDED(...)                                                                              \
     .requests = {.extended = (const struct model_resource[]){__VA_ARGS__},                         \
                  .extended_count = sizeof((const struct model_resource[]){__VA_ARGS__}) /          \
                                    sizeof(struct model_resource)}
-#define EXISTS(k)   {.key = (k), .value = "", .exists = true}
-#define EQUAL(k, v) {.key = (k), .value = (v)}
+#define EXISTS(k)                                                                                  \
+    &(const struct kube_toleration)                                                                \
+    {                                                                                              \
+        .key = (k), .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS                        \
+    }
+#define EQUAL(k, v)                                                                                \
+    &(const struct kube_toleration)                                                                \
+    {                                                                                              \
+        .key = (k), .value = (v)                                                                   \
+    }
 
 struct node {
     const char *name;
@@ -156,15 +163,19 @@ static const struct {
      false},
     {"NoSchedule, another effect tolerated",
      {.node_name = "",
-      TOLERATIONS(
-          {.key = "dedicated", .value = "", .exists = true, .effect = MODEL_TAINT_NO_EXECUTE})},
+      TOLERATIONS(&(const struct kube_toleration){.key = "dedicated",
+                                                  .value = "",
+                                                  .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
+                                                  .effect = KUBE_TAINT_EFFECT_NO_EXECUTE})},
      {"n1", false, hard, 1},
      PLACE_TAINT,
      false},
     {"NoExecute, that effect tolerated",
      {.node_name = "",
-      TOLERATIONS(
-          {.key = "dedicated", .value = "", .exists = true, .effect = MODEL_TAINT_NO_EXECUTE})},
+      TOLERATIONS(&(const struct kube_toleration){.key = "dedicated",
+                                                  .value = "",
+                                                  .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
+                                                  .effect = KUBE_TAINT_EFFECT_NO_EXECUTE})},
      {"n1", false, executing, 1},
      PLACE_ELIGIBLE,
      false},
@@ -253,35 +264,36 @@ END_TEST
 
 /* Each case has one nodeAffinity requirement. */
 static const struct {
-    struct model_node_requirement requirement;
+    struct kube_node_selector_requirement requirement;
     bool holds;
 } requirements[] = {
 #define VALUES(...)                                                                                \
     (const char *const[]){__VA_ARGS__}, sizeof((const char *const[]){__VA_ARGS__}) / sizeof(char *)
-    {{"disk", MODEL_NODE_IN, VALUES("hdd", "ssd"), 0}, true},
-    {{"disk", MODEL_NODE_IN, VALUES("hdd"), 0}, false},
-    {{"none", MODEL_NODE_IN, VALUES(""), 0}, false},
-    {{"disk", MODEL_NODE_NOT_IN, VALUES("ssd"), 0}, false},
-    {{"none", MODEL_NODE_NOT_IN, VALUES("ssd"), 0}, true},
-    {{"empty", MODEL_NODE_EXISTS, NULL, 0, 0}, true},
-    {{"none", MODEL_NODE_EXISTS, NULL, 0, 0}, false},
-    {{"none", MODEL_NODE_DOES_NOT_EXIST, NULL, 0, 0}, true},
-    {{"cores", MODEL_NODE_GREATER, VALUES("7"), 7}, true},
-    {{"cores", MODEL_NODE_GREATER, VALUES("8"), 8}, false},
-    {{"cores", MODEL_NODE_LESS, VALUES("10"), 10}, true},
-    {{"disk", MODEL_NODE_LESS, VALUES("10"), 10}, false},
-    {{"none", MODEL_NODE_LESS, VALUES("10"), 10}, false},
+    {{.key = "disk", .operator= KUBE_OPERATOR_IN, .values = {VALUES("hdd", "ssd")}}, true},
+    {{.key = "disk", .operator= KUBE_OPERATOR_IN, .values = {VALUES("hdd")}}, false},
+    {{.key = "none", .operator= KUBE_OPERATOR_IN, .values = {VALUES("")}}, false},
+    {{.key = "disk", .operator= KUBE_OPERATOR_NOT_IN, .values = {VALUES("ssd")}}, false},
+    {{.key = "none", .operator= KUBE_OPERATOR_NOT_IN, .values = {VALUES("ssd")}}, true},
+    {{.key = "empty", .operator= KUBE_OPERATOR_EXISTS, .values = {NULL, 0}}, true},
+    {{.key = "none", .operator= KUBE_OPERATOR_EXISTS, .values = {NULL, 0}}, false},
+    {{.key = "none", .operator= KUBE_OPERATOR_DOES_NOT_EXIST, .values = {NULL, 0}}, true},
+    {{.key = "cores", .operator= KUBE_OPERATOR_GT, .values = {VALUES("7")}}, true},
+    {{.key = "cores", .operator= KUBE_OPERATOR_GT, .values = {VALUES("8")}}, false},
+    {{.key = "cores", .operator= KUBE_OPERATOR_LT, .values = {VALUES("10")}}, true},
+    {{.key = "disk", .operator= KUBE_OPERATOR_LT, .values = {VALUES("10")}}, false},
+    {{.key = "none", .operator= KUBE_OPERATOR_LT, .values = {VALUES("10")}}, false},
 };
 
 /* A node must match all requirements of at least one term. */
 START_TEST(affinity_matches_labels)
 {
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
-    const struct model_node_requirement both[] = {{"zone", MODEL_NODE_IN, VALUES("a"), 0},
-                                                  requirements[_i].requirement};
-    const struct model_node_term terms[] = {{NULL, 0}, {both, 2}};
-    const struct model_workload workload = {
-        .node_name = "", .node_terms = terms, .node_terms_count = 2};
+    const struct kube_node_selector_requirement zone = {
+        .key = "zone", .operator= KUBE_OPERATOR_IN, .values = {VALUES("a")}};
+    const struct kube_node_selector_requirement *both[] = {&zone, &requirements[_i].requirement};
+    const struct kube_node_selector_term term = {.match_expressions = {both, 2}};
+    const struct kube_node_selector_term *terms[] = {&kube_node_selector_term_unset, &term};
+    const struct model_workload workload = {.node_name = "", .node_terms = {terms, 2}};
     ck_assert_int_eq(place_eligible(&workload, &member),
                      requirements[_i].holds ? PLACE_ELIGIBLE : PLACE_AFFINITY);
 }

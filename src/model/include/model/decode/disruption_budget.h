@@ -10,7 +10,7 @@
 
 struct model_budget {
     bool selects; /* False if the budget has no selector and so matches no pods. */
-    struct model_selector selector;
+    const struct kube_label_selector *selector;
     bool lacks_share; /* It has neither field, and so allows no eviction, as in Kubernetes. */
     bool is_max_unavailable; /* True if `share` is maxUnavailable, false if minAvailable. */
     struct model_int_or_percent share;

@@ -69,7 +69,7 @@ struct model_gateway_listener {
     bool names_invalid_kind;
     /* Which namespaces it allows. An empty selector matches all. */
     bool is_for_own_namespace;
-    struct model_selector selector;
+    const struct kube_label_selector *selector;
     size_t selector_size; /* The number of its keys and values. */
     struct model_gateway_ref certificate;
 };

@@ -24,9 +24,9 @@ struct model_policy_peer {
     struct model_subnet block;
     const struct model_subnet *except; /* Excluded parts of `block`. */
     size_t except_count;
-    struct model_selector pods;
+    const struct kube_label_selector *pods;
     bool selects_namespaces; /* If false, only pods in the policy's own namespace match. */
-    struct model_selector namespaces;
+    const struct kube_label_selector *namespaces;
 };
 
 struct model_policy_port {
@@ -50,7 +50,7 @@ enum model_policy_direction { MODEL_POLICY_INGRESS, MODEL_POLICY_EGRESS, MODEL_P
 struct model_network_policy {
     const char *namespace_name;
     const char *name;
-    struct model_selector pods;
+    const struct kube_label_selector *pods;
     struct model_policy_side {
         bool enabled; /* The direction is listed in policyTypes. */
         const struct model_policy_rule *rules;

@@ -40,36 +40,6 @@ uint64_t model_int_or_percent_resolve(struct model_int_or_percent share, uint32_
 void model_strategy_resolve(const struct model_strategy *strategy, uint32_t replicas,
                             uint32_t *ret_surge, uint32_t *ret_unavailable);
 
-/* The operators of nodeAffinity. */
-enum model_node_operator {
-    MODEL_NODE_IN = 0,
-    MODEL_NODE_NOT_IN, /* Also matches if the label is missing. */
-    MODEL_NODE_EXISTS,
-    MODEL_NODE_DOES_NOT_EXIST,
-    MODEL_NODE_GREATER, /* Compares integers. */
-    MODEL_NODE_LESS,
-};
-
-struct model_node_requirement {
-    const char *key; /* A label, or NULL for the node's name. */
-    enum model_node_operator operator;
-    const char *const *values;
-    size_t values_count;
-    int64_t number; /* The operand of MODEL_NODE_GREATER and MODEL_NODE_LESS. */
-};
-
-/* All requirements must match. An empty term matches no node. */
-struct model_node_term {
-    const struct model_node_requirement *requirements;
-    size_t requirements_count;
-};
-
-/* Adds `weight` to the score of matching nodes. */
-struct model_node_preference {
-    struct model_node_term term;
-    uint32_t weight;
-};
-
 /* A podAffinity, podAntiAffinity or topologySpreadConstraints rule. A topology domain is the set of
  * nodes with the same value of a label, such as the zone. */
 enum model_pod_rule_kind {
@@ -83,17 +53,13 @@ struct model_pod_rule {
     uint32_t weight; /* 1 to 100. Used only if `required` is false. */
     const char *topology_key;
     /* The following fields select the pods that the rule matches. */
-    bool counts_none; /* No labelSelector, so no pod matches. */
-    struct model_selector selector;
+    const struct kube_label_selector *selector; /* If it is unset, no pod matches. */
     /* matchLabelKeys and mismatchLabelKeys; see `model_rule_selects`. */
-    const char *const *match_keys, *const *mismatch_keys;
-    size_t match_keys_count, mismatch_keys_count;
+    struct model_strings match_keys, mismatch_keys;
     /* The namespaces to search. If neither this list nor `namespace_selector` is set, only the
      * pod's namespace is searched. */
-    const char *const *namespaces;
-    size_t namespaces_count;
-    bool selects_namespaces;
-    struct model_selector namespace_selector;
+    struct model_strings namespaces;
+    const struct kube_label_selector *namespace_selector;
     /* The remaining fields apply only to spread rules. */
     uint32_t skew_max;
     /* minDomains. If there are fewer domains, the smallest domain counts as having 0 pods. */
@@ -166,7 +132,7 @@ struct model_workload {
     uint32_t min_ready_seconds;
     uint32_t progress_deadline_seconds;
     uint32_t revision_history_limit;
-    struct model_selector selector; /* Empty for a Pod. */
+    const struct kube_label_selector *selector; /* Empty for a Pod. */
     struct model_job run;
 
     /* The remaining fields describe the workload's pods. */
@@ -179,15 +145,12 @@ struct model_workload {
     const struct model_host_port *host_ports;
     size_t host_ports_count;
     struct model_pairs node_selector;
-    /* At least one term must match. NULL allows any node. */
-    const struct model_node_term *node_terms;
-    size_t node_terms_count;
-    const struct model_node_preference *node_preferences;
-    size_t node_preferences_count;
+    /* At least one term must match. An empty list allows any node. */
+    struct kube_node_selector_term_list node_terms;
+    struct kube_preferred_scheduling_term_list node_preferences;
     const struct model_pod_rule *pod_rules;
     size_t pod_rules_count;
-    const struct model_toleration *tolerations;
-    size_t tolerations_count;
+    struct kube_toleration_list tolerations;
     const char *node_name;      /* Name of the required node, or "" for any. */
     const char *priority_class; /* "" for the default class. */
     const struct model_claim_use *claims;
@@ -205,7 +168,7 @@ struct model_workload {
     uint32_t grace_seconds;
     enum model_restart_policy restart_policy;
 
-    void *memory; /* Owns everything above. */
+    struct model_arena arena; /* Owns everything above. */
 };
 
 /* Parses a label value as an integer of at most 18 digits. Returns false if it is not one. */
@@ -215,9 +178,21 @@ bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number
 struct model_pairs model_labels_decode(struct bytes canonical, void **ret_memory);
 void model_labels_free(void *memory);
 /* Returns true if the canonical object's labels match the selector. */
-bool model_selector_matches_object(const struct model_selector *selector, struct bytes canonical);
+bool model_selector_matches_object(const struct kube_label_selector *selector,
+                                   struct bytes canonical);
 
-/* `canonical` must be a canonical object of a kind that has pods. */
+/* Returns a stored object as a workload, or NULL if it is missing or cannot be decoded. The result
+ * is shared like that of KUBE_OF. */
+#define MODEL_WORKLOAD_OF(object)                                                                  \
+    ({                                                                                             \
+        __auto_type workload_object_ = (object);                                                   \
+        workload_object_ == NULL                                                                   \
+            ? NULL                                                                                 \
+            : model_workload_shared(workload_object_->body, workload_object_->memo);               \
+    })
+const struct model_workload *model_workload_shared(struct bytes canonical, struct memo *memo);
+/* Decodes a copy that the caller owns. `canonical` must be a canonical object of a kind that has
+ * pods. */
 int model_workload_decode(struct bytes canonical, struct model_workload *ret_workload,
                           struct error *error);
 /* Builds the key of the PVC that a slot's pod uses. Returns false if the name is too long. */

@@ -143,7 +143,7 @@ struct model_claim {
     const char *snapshot; /* The value of MODEL_ANNOTATION_RESTORE, or "". */
     bool adopts;          /* The PVC has MODEL_ANNOTATION_ADOPTING. */
     bool selects;
-    struct model_selector selector;
+    const struct kube_label_selector *selector;
     void *memory;
 };
 /* A decoded PersistentVolume. */

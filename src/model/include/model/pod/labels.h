@@ -24,7 +24,7 @@ struct model_pod_labels {
 struct model_pod_labels model_pod_labels_of(const struct model_workload *spec,
                                             const uint8_t workload_uid[static 16],
                                             uint32_t ordinal);
-bool model_pod_labels_match(const struct model_selector *selector,
+bool model_pod_labels_match(const struct kube_label_selector *selector,
                             const struct model_pod_labels *pod);
 /* Returns true if the rule of the pod `owner` selects `pod`, regardless of their namespaces. */
 bool model_rule_selects(const struct model_pod_rule *rule, const struct model_pod_labels *owner,
