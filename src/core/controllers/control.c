@@ -106,45 +106,35 @@ static void schedule_workload(void *context, const uint8_t workload_uid[static 1
         workload_schedule(node_change->control, workload, node_change->now_boot_ms);
 }
 
-static bool schedule_finished_mirror(void *context, const struct wire_assignment *assignment)
-{
-    const struct node_change *node_change = context;
-    struct control_workload *mirror = workload_find(node_change->control, assignment->pod_uid);
-    if (mirror != NULL && mirror->is_finished)
-        workload_schedule(node_change->control, mirror,
-                          node_change->now_boot_ms + FINISHED_DELAY_MS);
-    return true;
-}
-
 void control_node_changed(struct control *control, const struct store *store, uint64_t node,
                           boot_ms_t now_boot_ms)
 {
     struct node_change node_change = {.control = control, .now_boot_ms = now_boot_ms};
     store_each_workload_of_node(store, node, schedule_workload, &node_change);
     if (control->finished_count > 0)
-        store_each_assignment_of_node(store, node, schedule_finished_mirror, &node_change);
+        STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, node) {
+            struct control_workload *mirror = workload_find(control, assignment->pod_uid);
+            if (mirror != NULL && mirror->is_finished)
+                workload_schedule(control, mirror, now_boot_ms + FINISHED_DELAY_MS);
+        }
 }
 
 /* ---- Requests from peers */
 
-struct occupancy {
-    const struct control_view *view;
-    const struct control_workload *workload;
-    bool taken;
-};
-
-static bool note_taken(void *context, const struct store_assignment_brief *assignment)
+static bool offer_is_taken(const struct control_view *view, const struct control_workload *workload,
+                           const struct wire_offer *offer)
 {
-    struct occupancy *occupancy = context;
-    if (slot_is_released(occupancy->workload, assignment->state))
-        return true;
-    bool moves =
-        assignment->wants_move ||
-        pod_must_leave_node(occupancy->view, occupancy->workload, occupancy->workload->spec,
-                            assignment->node, assignment->pod_uid);
-    occupancy->taken = !workload_may_overlap(occupancy->workload) ||
-                       (assignment->template_hash == occupancy->workload->template_hash && !moves);
-    return !occupancy->taken;
+    STORE_BRIEFS_FOREACH (assignment, view->store, .slot = &offer->slot) {
+        if (slot_is_released(workload, assignment->state))
+            continue;
+        bool moves =
+            assignment->wants_move || pod_must_leave_node(view, workload, workload->spec,
+                                                          assignment->node, assignment->pod_uid);
+        if (!workload_may_overlap(workload) ||
+            (assignment->template_hash == workload->template_hash && !moves))
+            return true;
+    }
+    return false;
 }
 
 /* Accepts, declines or ignores an offer. If it is ignored, the peer continues after
@@ -161,9 +151,7 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
         return;
     /* The slot may still have an old pod, whose node sent this offer because the new pod does not
      * fit there. */
-    struct occupancy occupancy = {.view = view, .workload = workload};
-    store_each_assignment_brief_of_slot(view->store, &offer->slot, note_taken, &occupancy);
-    if (occupancy.taken || workload_awaits_predecessor(ctx, workload) ||
+    if (offer_is_taken(view, workload, offer) || workload_awaits_predecessor(ctx, workload) ||
         (offer->rebalance && !balance_accepts(ctx, workload, &offer->slot)))
         return;
     (void)pod_assign(ctx, workload, offer->slot.ordinal, workload->template_hash,

@@ -26,6 +26,7 @@
 #include "state/pending_index.h"
 #include "state/work_queue.h"
 #include "store/assignments.h"
+#include "store/loops.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
 #include "templates/profiles.h"
@@ -600,8 +601,8 @@ bool pod_info_is_finished(const struct pod_info *pod_info);
 /* Returns true for a replica that has exited with 0 (MODEL_ANNOTATION_MAY_COMPLETE). Unlike the pod
  * of a Job, it is replaced when the template changes. */
 bool pod_has_completed(const struct control_workload *workload, const struct pod_info *pod_info);
-/* An assignment visitor that stops at the first unfinished pod and sets the bool at `context`. */
-bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment);
+/* Returns a node with an unfinished pod of the workload, or 0. */
+uint64_t unfinished_pod_node(const struct store *store, const uint8_t workload_uid[static 16]);
 /* Returns true if the pod has been Ready for `min_ready_seconds`. Otherwise sets `ret_in_ms` to the
  * remaining time, or to UINT64_MAX if waiting will not help. */
 bool pod_info_is_available(const struct pod_info *pod_info, uint32_t min_ready_seconds,

@@ -93,14 +93,6 @@ static void census_add(struct census *census, struct affinity_rule *counts,
     counts->matches[counts->matches_count++] = census->match;
 }
 
-static bool count_selected(void *context, const struct store_assignment_brief *assignment)
-{
-    struct census *census = context;
-    if (census_selects(census, assignment))
-        census_add(census, census->rule, census->rule->rule, &census->affinity->pod, &census->pod);
-    return true;
-}
-
 /* Decides whether one of the pod's own rules selects that pod, and its planned siblings. */
 static void match_own_pods(const struct control_view *view, const struct pod_traits *pod,
                            struct affinity_rule *rule)
@@ -127,8 +119,10 @@ static void add_own_rule(const struct control_view *view, const struct model_pod
         affinity->cost_bytes += COMPARISON_BYTES;
         if (profiles_may_match(census.workload, rule, &pod->admitted) &&
             rule_scope_includes(&census.scope, census.workload))
-            store_each_assignment_brief_of(view->store, census.workload->uid, count_selected,
-                                           &census);
+            STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = census.workload->uid)
+                if (census_selects(&census, assignment))
+                    census_add(&census, census.rule, census.rule->rule, &affinity->pod,
+                               &census.pod);
     }
     for (size_t i = 0; i < affinity->planned_count && census.rule->counts_siblings; i++)
         place_topology_add_pod(&census.rule->topology, affinity->planned[i]);
@@ -146,9 +140,8 @@ static struct affinity_rule *foreign_rule_for(const struct control_view *view,
     return added;
 }
 
-static bool count_repelling(void *context, const struct store_assignment_brief *assignment)
+static void count_repelling(struct census *census, const struct store_assignment_brief *assignment)
 {
-    struct census *census = context;
     struct affinity *affinity = census->affinity;
     const struct model_workload *spec = census_take(census, assignment) ? census->pod.spec : NULL;
     for (size_t i = 0; spec != NULL && i < spec->pod_rules_count; i++) {
@@ -164,7 +157,6 @@ static bool count_repelling(void *context, const struct store_assignment_brief *
             census_add(census, foreign_rule_for(census->view, rule, affinity), rule, &census->pod,
                        &affinity->pod);
     }
-    return true;
 }
 
 static void add_foreign_rules(const struct control_view *view, struct affinity *affinity)
@@ -177,8 +169,8 @@ static void add_foreign_rules(const struct control_view *view, struct affinity *
     TAILQ_FOREACH (census.workload, &affinity->control->with_rules, with_rules) {
         affinity->cost_bytes += COMPARISON_BYTES * (1 + census.workload->profiles.count);
         if (!is_known || affinity_may_select(view, census.workload, pod->workload, true))
-            store_each_assignment_brief_of(view->store, census.workload->uid, count_repelling,
-                                           &census);
+            STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = census.workload->uid)
+                count_repelling(&census, assignment);
     }
 }
 
@@ -269,17 +261,15 @@ static void recount_for_slot(const struct control_view *view, uint32_t ordinal,
 
 /* Removes an assignment from the counts. It may not be in them, if it was created after the rules
  * were evaluated. */
-static bool leave_out(void *context, const struct store_assignment_brief *assignment)
+static void leave_out(struct census *census, const struct store_assignment_brief *assignment)
 {
-    struct census *census = context;
     struct affinity *affinity = census->affinity;
     if (!census_selects(census, assignment) ||
         !place_topology_remove_pod(&census->rule->topology, census->match.member))
-        return true;
+        return;
     MEM_GROW(affinity->excluded, affinity->excluded_count, affinity->excluded_capacity);
     affinity->excluded[affinity->excluded_count++] = (struct affinity_pod){
         .rule = (size_t)(census->rule - affinity->rules), .member = census->match.member};
-    return true;
 }
 
 size_t affinity_exclude_slot(const struct control_view *view,
@@ -296,7 +286,8 @@ size_t affinity_exclude_slot(const struct control_view *view,
     for (size_t i = 0; i < affinity->count; i++) {
         struct census census = {view, affinity, workload, .rule = &affinity->rules[i]};
         if (census.rule->counts_itself && census.rule->rule->kind != MODEL_RULE_ANTI_AFFINITY)
-            store_each_assignment_brief_of_slot(view->store, &slot, leave_out, &census);
+            STORE_BRIEFS_FOREACH (assignment, view->store, .slot = &slot)
+                leave_out(&census, assignment);
     }
     const size_t cost_bytes = affinity->cost_bytes - before_bytes;
     affinity->cost_bytes = before_bytes;

@@ -85,13 +85,13 @@ static void count_held_replica(const struct replicas *replicas)
 /* Counts a replica. An old and a new pod of the same slot on the same node count once. If two nodes
  * took a slot at once, only the pod that stays counts: the other node is about to have a replica
  * fewer, and must get the next vacant slot. A slot's pods are visited consecutively, by node. */
-static bool count_replica(void *context, const struct store_assignment_brief *assignment)
+static void count_replica(struct replicas *replicas,
+                          const struct store_assignment_brief *assignment)
 {
-    struct replicas *replicas = context;
     const struct pod_info pod = pod_info_of(assignment), *held = &replicas->held;
     bool same_slot = held->present && assignment->ordinal == replicas->ordinal;
     if ((same_slot && pod.node == replicas->node) || pod.state == WIRE_ASSIGNMENT_STATE_STOPPING)
-        return true;
+        return;
     bool is_duplicate = same_slot && !replicas->is_per_node && !pod.moves && !held->moves &&
                         pod.template_hash == held->template_hash;
     if (!is_duplicate)
@@ -100,7 +100,6 @@ static bool count_replica(void *context, const struct store_assignment_brief *as
         replicas->held = pod;
     replicas->node = pod.node;
     replicas->ordinal = assignment->ordinal;
-    return true;
 }
 
 /* Binary search in `nodes[low..high)`, which must be sorted by node ID. Returns SIZE_MAX if `node`
@@ -120,16 +119,14 @@ static size_t index_of(const struct candidates *candidates, uint64_t node)
                : find_node(candidates, candidates->preferred_count, candidates->count, node);
 }
 
-static bool count_copy(void *context, const struct store_object *copy)
+static void count_copy(struct candidates *candidates, const struct store_object *copy)
 {
-    struct candidates *candidates = context;
     const size_t index = index_of(candidates, model_source_copy_node(copy->key));
     if (index != SIZE_MAX) /* A node that has the listing has begun to store the files. */
         candidates->nodes[index].sources_count +=
             model_source_copy_is_complete(copy->body)
                 ? 2U
                 : slice_member(copy->body, "listing").size_bytes > strlen("\"\"");
-    return true;
 }
 
 /* Counts, for each node, the pod's source volumes whose data it has. Complete copies count twice.
@@ -140,7 +137,8 @@ static void count_copies(const struct store *store, const struct model_workload 
     char name[MODEL_SOURCE_NAME_BYTES], prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (size_t i = 0; i < spec->sources_count; i++) {
         control_source_name(store, spec->namespace_name, spec->sources[i], name);
-        store_each_object(store, model_source_copy_key(name, 0, prefix), count_copy, candidates);
+        STORE_OBJECTS_FOREACH (copy, store, model_source_copy_key(name, 0, prefix))
+            count_copy(candidates, copy);
     }
 }
 
@@ -163,7 +161,8 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
     candidates->preferred_count = candidates->count;
     add_members(ctx->view, spec, true, candidates);
     count_copies(ctx->view->store, spec, candidates);
-    store_each_assignment_brief_of(ctx->view->store, workload->uid, count_replica, &replicas);
+    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid)
+        count_replica(&replicas, assignment);
     count_held_replica(&replicas);
     affinity_find(ctx->control, ctx->view, workload, spec, &candidates->affinity);
 }

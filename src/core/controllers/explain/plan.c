@@ -54,15 +54,6 @@ static void add_waiting(const struct planning *planning, const struct candidates
     add_entry(planning, ordinal, "waits", 0, reason);
 }
 
-static bool add_surplus(void *context, const struct store_assignment_brief *assignment)
-{
-    const struct planning *planning = context;
-    if (!workload_has_slot(planning->workload, assignment->ordinal) &&
-        assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING)
-        add_entry(planning, assignment->ordinal, "stops", assignment->node, "");
-    return true;
-}
-
 /* Returns true if the plan should include a pod for the slot. This includes replicas that wait to
  * start in order, but not the queued pods of a Job. */
 static bool is_to_start(const struct control_workload *workload, uint32_t ordinal,
@@ -105,8 +96,10 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
                       pod_info->node, "");
     }
     if (view->nodes == NULL)
-        store_each_assignment_brief_of(planning->ctx->view->store, workload->uid, add_surplus,
-                                       (void *)(uintptr_t)planning);
+        STORE_BRIEFS_FOREACH (assignment, planning->ctx->view->store, .workload_uid = workload->uid)
+            if (!workload_has_slot(workload, assignment->ordinal) &&
+                assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+                add_entry(planning, assignment->ordinal, "stops", assignment->node, "");
 }
 
 /* Returns the UID of the existing object, or else one derived from the key. */

@@ -22,6 +22,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -171,9 +172,7 @@ void control_on_lease_response(struct control *control,
     if (response->outcome == CONTROL_LEASE_GRANTED) {
         note_grant(lease, response, now_boot_ms);
     } else {
-        lease->again_ms = lease->again_ms == 0 ? AGAIN_MS : lease->again_ms * 2;
-        if (lease->again_ms > AGAIN_MS_MAX)
-            lease->again_ms = AGAIN_MS_MAX;
+        lease->again_ms = (uint32_t)backoff_next_ms(lease->again_ms, AGAIN_MS, AGAIN_MS_MAX);
         lease->next_request_boot_ms = now_boot_ms + lease->again_ms;
     }
     if (lease->pod != NULL)

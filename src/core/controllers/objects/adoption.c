@@ -26,9 +26,8 @@ struct keys {
     size_t count, capacity;
 };
 
-static void keys_add(void *context, const char *key)
+static void keys_add(struct keys *keys, const char *key)
 {
-    struct keys *keys = context;
     MEM_GROW(keys->items, keys->count, keys->capacity);
     keys->items[keys->count++] = mem_strdup(key);
 }
@@ -96,12 +95,6 @@ static void consider_all(struct pass *pass, const struct model_kind_info *kind, 
         consider(pass, are_parents ? other->key : own, are_parents ? own : other->key);
 }
 
-static bool note_key(void *context, const struct store_object *object)
-{
-    keys_add(context, object->key);
-    return true;
-}
-
 static bool has_shared_history(const struct model_kind_info *kind)
 {
     return kind->revisions != NULL && kind->revisions->shares_revisions;
@@ -117,7 +110,8 @@ static void adopt_history(struct pass *pass, const struct model_kind_info *kind)
         return;
     (void)model_key_format(&revision, prefix);
     strrchr(prefix, '-')[1] = '\0';
-    store_each_object(pass->view->store, prefix, note_key, &keys);
+    STORE_OBJECTS_FOREACH (object, pass->view->store, prefix)
+        keys_add(&keys, object->key);
     for (size_t i = 0; i < keys.count; i++)
         consider(pass, model_key_format(&pass->key, own), keys.items[i]);
     keys_fini(&keys);
@@ -157,7 +151,8 @@ static void remove_surplus(const struct pass *pass, const struct model_kind_info
     struct keys owned = {.items = NULL};
     if (view->workload == NULL || !view->workload->adopted.any || adopted->standalone)
         return;
-    object_each_owned(pass->writer, keys_add, &owned);
+    OWNED_FOREACH (item, &view->control->tasks, view->object->key)
+        keys_add(&owned, item->child);
     scale_sets_down(pass, model_key_format(&pass->key, key), &owned);
     keys_fini(&owned);
 }
@@ -217,52 +212,29 @@ const struct object_controller object_controller_adoption = {.concerns = concern
 
 /* ---- Orphaning */
 
-struct holder_search {
-    const struct control_view *cluster;
-    bool found;
-};
-
-static bool find_reachable_pod(void *context, const struct store_assignment_brief *assignment)
-{
-    struct holder_search *search = context;
-    search->found = member_of(search->cluster, assignment->node) != NULL;
-    return !search->found;
-}
-
-struct census {
-    const struct object_view *view;
-    const struct store_object *revision;
-    json_t *pod_spec; /* That of the revision's pods, without nodeName. */
-    uint32_t count;
-};
-
-/* Any Pod can name the revision as its owner. Only one with the revision's spec shows that such a
- * replica was admitted. */
-static void count_pod(void *context, const char *key)
-{
-    struct census *census = context;
-    const struct object_view *view = census->view;
-    const struct store_object *pod = adopted_object(
-        view->control, view->store, census->revision->key, census->revision->uid, key);
-    if (pod == NULL || adopted_pod_state(view->control, view->store, pod) == ADOPTED_POD_FINISHED)
-        return;
-    json_auto_t *spec = slice_parse(slice_member(pod->body, "spec"));
-    (void)json_object_del(spec, "nodeName");
-    census->count += json_equal(spec, census->pod_spec) != 0;
-}
-
 /* Returns the replicas of an owned ReplicaSet, or of a revision's orphaned pods. */
 static uint32_t replicas_of(const struct object_view *view, const char *key)
 {
-    struct census census = {.view = view, .revision = store_object(view->store, key)};
-    if (census.revision == NULL || model_adopted_kind(model_key_kind(key)) == NULL)
+    const struct store_object *revision = store_object(view->store, key);
+    uint32_t count = 0;
+    if (revision == NULL || model_adopted_kind(model_key_kind(key)) == NULL)
         return 0;
-    if (model_replicas_of(census.revision->body) >= 0)
-        return (uint32_t)model_replicas_of(census.revision->body);
-    census.pod_spec = model_pod_mirror_spec(census.revision->body);
-    owned_each(&view->control->tasks, key, count_pod, &census);
-    json_decref(census.pod_spec);
-    return census.count;
+    if (model_replicas_of(revision->body) >= 0)
+        return (uint32_t)model_replicas_of(revision->body);
+    /* Any Pod can name the revision as its owner. Only one with the revision's spec shows that such
+     * a replica was admitted. */
+    json_auto_t *admitted = model_pod_mirror_spec(revision->body);
+    OWNED_FOREACH (owned, &view->control->tasks, key) {
+        const struct store_object *pod =
+            adopted_object(view->control, view->store, key, revision->uid, owned->child);
+        if (pod == NULL ||
+            adopted_pod_state(view->control, view->store, pod) == ADOPTED_POD_FINISHED)
+            continue;
+        json_auto_t *spec = slice_parse(slice_member(pod->body, "spec"));
+        (void)json_object_del(spec, "nodeName");
+        count += json_equal(spec, admitted) != 0;
+    }
+    return count;
 }
 
 /* Turns a Deployment's revisions into ReplicaSets that keep their pods. The current one also gets
@@ -289,17 +261,18 @@ static void revive_revisions(const struct object_view *view, const struct object
 
 bool adoption_orphan_dependents(const struct object_view *view, const struct object_writer *writer)
 {
-    struct holder_search search = {.cluster = view->cluster};
     struct keys owned = {.items = NULL};
     uint8_t uid[16];
     bool done = true;
     memcpy(uid, view->object->uid, sizeof(uid));
     if (!model_key_kind(view->object->key)->standalone)
-        store_each_assignment_brief_of(view->store, uid, find_reachable_pod, &search);
-    search.found = search.found || pending_from(view->control, uid, 0) != NULL;
-    if (search.found)
+        STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = uid)
+            if (member_of(view->cluster, assignment->node) != NULL)
+                return false;
+    if (pending_from(view->control, uid, 0) != NULL)
         return false;
-    object_each_owned(writer, keys_add, &owned);
+    OWNED_FOREACH (item, &view->control->tasks, view->object->key)
+        keys_add(&owned, item->child);
     if (view->workload != NULL)
         revive_revisions(view, writer, &owned);
     for (size_t i = 0; i < owned.count; i++) {

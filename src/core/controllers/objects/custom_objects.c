@@ -8,12 +8,14 @@
 
 #include "base/ascii.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "control_internal.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "store/deleted_version.h"
 #include "store/hlc.h"
+#include "store/loops.h"
 
 /* A terminating definition looks for its objects at a quarter of its age, within these bounds. */
 #define RECHECK_MS_MIN 100
@@ -21,30 +23,20 @@
 
 /* ---- Finding objects */
 
-static bool take_key(void *context, const struct store_object *object)
+bool custom_objects_next_prefix(const struct store *store, const char *namespace_name,
+                                char prefix[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    (void)snprintf(context, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
-    return false;
-}
-
-void custom_objects_each_in(const struct store *store, const char *namespace_name,
-                            store_object_visit visit, void *context)
-{
-    char after[MODEL_KEY_TEXT_BYTES_MAX] = "", prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    for (;;) {
-        char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
-        store_each_object_after(store, MODEL_CUSTOM_PREFIX, after, take_key, key);
-        const int type_chars = (int)strcspn(key, "/");
-        if (key[0] == '\0')
-            return;
-        (void)snprintf(prefix, sizeof(prefix), "%.*s/%s/", type_chars, key, namespace_name);
-        store_each_object(store, prefix, visit, context);
-        /* No UTF-8 text has this byte, so it follows all keys of the resource. */
+    char after[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    /* No UTF-8 text has this byte, so it follows all keys of the resource. */
+    if (prefix[0] != '\0')
         (void)snprintf(after, sizeof(after), "%.*s\xff",
-                       type_chars < MODEL_KEY_TYPE_CHARS_MAX + 1 ? type_chars + 1
-                                                                 : MODEL_KEY_TYPE_CHARS_MAX + 1,
-                       key);
+                       (int)min_u64(strcspn(prefix, "/"), MODEL_KEY_TYPE_CHARS_MAX) + 1, prefix);
+    STORE_OBJECTS_FOREACH (object, store, MODEL_CUSTOM_PREFIX, .after = after) {
+        (void)snprintf(prefix, MODEL_KEY_TEXT_BYTES_MAX, "%.*s/%s/", (int)strcspn(object->key, "/"),
+                       object->key, namespace_name);
+        return true;
     }
+    return false;
 }
 
 /* Is cheap for a large definition, because its metadata comes before its schemas. */
@@ -54,16 +46,15 @@ static bool is_terminating(const struct store_object *object)
                .size_bytes > 0;
 }
 
-void custom_objects_each_affected(const struct store *store, const char *key,
-                                  store_object_visit visit, void *context)
+bool custom_objects_affected(const struct store *store, const char *key,
+                             char ret_prefix[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     const struct store_object *definition = store_object(store, key);
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (store_last_deletion(store, key) != 0) /* A tombstone does not name the kind. */
-        store_each_object(store, MODEL_CUSTOM_PREFIX, visit, context);
-    else if (definition != NULL && is_terminating(definition) &&
-             custom_objects_prefix(definition, NULL, prefix))
-        store_each_object(store, prefix, visit, context);
+    /* A tombstone does not name the kind. */
+    memcpy(ret_prefix, MODEL_CUSTOM_PREFIX, sizeof(MODEL_CUSTOM_PREFIX));
+    return store_last_deletion(store, key) != 0 ||
+           (definition != NULL && is_terminating(definition) &&
+            custom_objects_prefix(definition, NULL, ret_prefix));
 }
 
 size_t custom_objects_owners_of(const struct store *store, struct bytes body,
@@ -140,32 +131,24 @@ static void delete_object(const struct object_view *view, const struct object_wr
 
 /* ---- Definitions */
 
-struct search {
-    const struct store *store;
-    const char *definition_key;
-    bool found;
-};
-
 /* The objects of a kind belong to another definition if this one never got its names. */
-static bool find_object(void *context, const struct store_object *object)
+static bool has_condemned_objects(const struct store *store, const struct store_object *definition)
 {
-    struct search *search = context;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_owner origin;
-    search->found = model_custom_origin(object->body, &origin) &&
-                    strcmp(origin.key, search->definition_key) == 0 &&
-                    fate_of(search->store, object) == FATE_DELETED;
-    return !search->found;
+    if (custom_objects_prefix(definition, NULL, prefix))
+        STORE_OBJECTS_FOREACH (object, store, prefix)
+            if (model_custom_origin(object->body, &origin) &&
+                strcmp(origin.key, definition->key) == 0 && fate_of(store, object) == FATE_DELETED)
+                return true;
+    return false;
 }
 
 static boot_ms_t release_definition(const struct object_view *view,
                                     const struct object_writer *writer)
 {
-    struct search search = {.store = view->store, .definition_key = view->object->key};
     const wall_ms_t since_wall_ms = hlc_wall_ms(view->object->version.hlc);
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (custom_objects_prefix(view->object, NULL, prefix))
-        store_each_object(view->store, prefix, find_object, &search);
-    if (!search.found) {
+    if (!has_condemned_objects(view->store, view->object)) {
         object_release(writer, MODEL_FINALIZER_CUSTOM_OBJECTS);
         return BOOT_MS_NEVER;
     }

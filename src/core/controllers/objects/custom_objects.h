@@ -5,13 +5,13 @@
 #include "model/object/owner.h"
 #include "object_controller.h"
 
-/* Visits the custom objects in a namespace. A callback that returns false skips the rest of that
- * resource. O(resources + objects visited). */
-void custom_objects_each_in(const struct store *store, const char *namespace_name,
-                            store_object_visit visit, void *context);
-/* Visits the objects that a change of the definition `key` may have condemned. */
-void custom_objects_each_affected(const struct store *store, const char *key,
-                                  store_object_visit visit, void *context);
+/* Advances `prefix`, which starts as "", to that of the namespace's objects of the next custom
+ * resource. Returns false at the end. O(log n). */
+bool custom_objects_next_prefix(const struct store *store, const char *namespace_name,
+                                char prefix[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Finds the prefix of the objects that a change of the definition `key` may have condemned. */
+bool custom_objects_affected(const struct store *store, const char *key,
+                             char ret_prefix[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Like `model_owners_of`, but also finds the custom owners that are cluster-scoped. */
 size_t custom_objects_owners_of(const struct store *store, struct bytes body,
                                 struct model_owner ret_owners[static MODEL_OWNERS_MAX]);

@@ -75,7 +75,6 @@ static bool is_retained_by(const struct store *store, const char *key,
 static bool is_wanted_by_set(const struct store *store, const char *pod_key)
 {
     struct model_key key;
-    struct model_workload spec;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     char *dash = model_key_parse(pod_key, &key) && model_kind_info(key.kind)->standalone
                      ? strrchr(key.name, '-')
@@ -87,13 +86,12 @@ static bool is_wanted_by_set(const struct store *store, const char *pod_key)
     *dash = '\0';
     key.kind = model_kind_statefulset.kind;
     const struct store_object *set = store_object(store, model_key_format(&key, text));
-    if (set == NULL || model_workload_decode(set->body, &spec, &ERROR_INIT) < 0)
+    if (MODEL_WORKLOAD_OF(set) == NULL)
         return store_raw_object(store, text) != NULL;
+    struct model_workload spec = *MODEL_WORKLOAD_OF(set);
     workload_apply_autoscaling(store, text, &spec);
-    const bool wants = !model_deletion_of(set->body).marked &&
-                       controller_wants(&controller_statefulset, &spec, (uint32_t)ordinal);
-    model_workload_fini(&spec);
-    return wants;
+    return !model_deletion_of(set->body).marked &&
+           controller_wants(&controller_statefulset, &spec, (uint32_t)ordinal);
 }
 
 /* Returns true if the object is or owns a PVC, and its owner is a pod that was merely replaced.
@@ -241,9 +239,8 @@ static void find_all_waiting(struct dependents *dependents, const char *key)
     }
 }
 
-static void note_dependent(void *context, const char *key)
+static void note_dependent(struct dependents *dependents, const char *key)
 {
-    struct dependents *dependents = context;
     if (dependents->count < DEPENDENTS_MAX && !is_waiting(dependents, key) &&
         !saved_awaits_pods(dependents->store, key))
         (void)snprintf(dependents->keys[dependents->count++], MODEL_KEY_TEXT_BYTES_MAX, "%s", key);
@@ -293,14 +290,14 @@ static bool may_have_lasting_owner(const struct store *store, const struct store
 static boot_ms_t end_dependents(const struct object_view *view, const struct object_writer *writer)
 {
     MEM_AUTO struct dependents *dependents = MEM_NEW(struct dependents);
-    bool has_pods = false;
+    bool has_pods = unfinished_pod_node(view->store, view->object->uid) != 0;
     size_t waits_count = 0;
     uint8_t uid[16];
     memcpy(uid, view->object->uid, sizeof(uid));
     dependents->store = view->store;
     find_all_waiting(dependents, view->object->key);
-    store_each_assignment_brief_of(view->store, uid, note_unfinished_pod, &has_pods);
-    object_each_owned(writer, note_dependent, dependents);
+    OWNED_FOREACH (owned, &view->control->tasks, view->object->key)
+        note_dependent(dependents, owned->child);
     for (size_t i = 0; i < dependents->count; i++) {
         const struct store_object *object = store_object(view->store, dependents->keys[i]);
         bool lasts = may_have_lasting_owner(view->store, object);

@@ -8,6 +8,7 @@
 #include "model/object/namespace.h"
 #include "store/assignments.h"
 #include "store/hlc.h"
+#include "store/loops.h"
 
 /* Deleted objects queue their namespace, but pods do not. The interval between looks grows with the
  * time that the namespace has been terminating. */
@@ -92,18 +93,6 @@ struct pod_search {
     enum namespace_pods pods;
 };
 
-/* Finds a workload that has yet to be deleted, or a Pod that its finalizers keep. */
-static bool find_pod_source(void *context, const struct store_object *object)
-{
-    struct pod_search *search = context;
-    const struct object_view view = {
-        .object = object, .store = search->view->store, .now = search->view->now};
-    if (model_deletion_of(object->body).marked ? model_key_kind(object->key)->standalone
-                                               : namespaces_has_lost(&view))
-        search->pods = NAMESPACE_PODS_STOPPING;
-    return search->pods != NAMESPACE_PODS_STOPPING;
-}
-
 /* Finds a pod of a deleted workload that has not stopped. A pod on an unreachable node does not
  * count, because that node may never return. */
 static bool find_pod(void *context, const struct wire_assignment *assignment)
@@ -127,14 +116,18 @@ static enum namespace_pods find_pods(const struct object_view *view, const char 
 {
     struct pod_search search = {.view = view, .pods = NAMESPACE_PODS_NONE};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    for (int kind = 0; kind < MODEL_KINDS_COUNT && search.pods == NAMESPACE_PODS_NONE; kind++) {
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (runs_pods(info))
-            store_each_object(view->store, model_key_prefix(info, name, prefix), find_pod_source,
-                              &search);
+            STORE_OBJECTS_FOREACH (object, view->store, model_key_prefix(info, name, prefix))
+                /* A workload that has yet to be deleted, or a Pod that its finalizers keep. */
+                if (model_deletion_of(object->body).marked
+                        ? info->standalone
+                        : namespaces_has_lost(&(struct object_view){
+                              .object = object, .store = view->store, .now = view->now}))
+                    return NAMESPACE_PODS_STOPPING;
     }
-    if (search.pods == NAMESPACE_PODS_NONE)
-        store_each_assignment_by_name(view->store, name, NULL, find_pod, &search);
+    store_each_assignment_by_name(view->store, name, NULL, find_pod, &search);
     return search.pods;
 }
 
@@ -171,15 +164,17 @@ struct search {
     bool can_delete; /* One of the objects has no reason to stay. */
 };
 
-static bool find_object(void *context, const struct store_object *object)
+static void find_objects(struct search *search, const char *prefix)
 {
-    struct search *search = context;
-    const bool is_marked = model_deletion_of(object->body).marked;
-    if (!is_marked && !deletes(search->store, search->namespace, object))
-        return true;
-    search->found = true;
-    search->can_delete |= !is_marked && !waits_for(model_key_kind(object->key), search->pods);
-    return !search->can_delete;
+    STORE_OBJECTS_FOREACH (object, search->store, prefix) {
+        const bool is_marked = model_deletion_of(object->body).marked;
+        if (!is_marked && !deletes(search->store, search->namespace, object))
+            continue;
+        search->found = true;
+        search->can_delete = !is_marked && !waits_for(model_key_kind(object->key), search->pods);
+        if (search->can_delete)
+            return;
+    }
 }
 
 static void find_contents(struct search *search, const char *name)
@@ -188,11 +183,11 @@ static void find_contents(struct search *search, const char *name)
     for (int kind = 0; kind < MODEL_KINDS_COUNT && !search->can_delete; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (info->namespaced && info->writable)
-            store_each_object(search->store, model_key_prefix(info, name, prefix), find_object,
-                              search);
+            find_objects(search, model_key_prefix(info, name, prefix));
     }
-    if (!search->can_delete)
-        custom_objects_each_in(search->store, name, find_object, search);
+    prefix[0] = '\0';
+    while (!search->can_delete && custom_objects_next_prefix(search->store, name, prefix))
+        find_objects(search, prefix);
 }
 
 static boot_ms_t recheck_delay_ms(const struct object_view *view)

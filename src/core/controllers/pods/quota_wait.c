@@ -190,13 +190,15 @@ static void each_counted_pod(const struct start_check *check, store_assignment_v
             check->ctx->control, model_key_prefix(info, check->namespace_name, prefix));
         for (; workload != NULL && string_has_prefix(workload->key, prefix);
              workload = unfinished_after(workload))
-            store_each_assignment_of(check->ctx->view->store, workload->uid, visit, context);
+            STORE_ASSIGNMENTS_FOREACH (assignment, check->ctx->view->store,
+                                       .workload_uid = workload->uid)
+                if (!visit(context, assignment))
+                    break;
     }
 }
 
-static bool check_quota(void *context, const struct store_object *stored)
+static void check_quota(struct start_check *check, const struct store_object *stored)
 {
-    struct start_check *check = context;
     struct usage usage = {.ctx = check->ctx,
                           .quota = model_body_parse(stored->body),
                           .templates = json_object(),
@@ -228,7 +230,6 @@ static bool check_quota(void *context, const struct store_object *stored)
     json_decref(usage.templates);
     json_decref(usage.used);
     json_decref(usage.uncounted);
-    return check->message.size_bytes == 0;
 }
 
 /* ---- Pods that need no check */
@@ -249,9 +250,9 @@ struct slot_search {
     wall_ms_t created_wall_ms;
 };
 
-static bool note_newest_started(void *context, const struct store_assignment_brief *assignment)
+static void note_newest_started(struct slot_search *search,
+                                const struct store_assignment_brief *assignment)
 {
-    struct slot_search *search = context;
     if (assignment->ordinal == search->ordinal &&
         assignment->state != WIRE_ASSIGNMENT_STATE_INTENT &&
         assignment->created_wall_ms >= search->created_wall_ms) {
@@ -259,7 +260,6 @@ static bool note_newest_started(void *context, const struct store_assignment_bri
         search->created_wall_ms = assignment->created_wall_ms;
         memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
     }
-    return true;
 }
 
 /* Returns true if the pod takes over the requests of a pod that was lost when its node died or
@@ -272,10 +272,12 @@ static bool replaces_lost_pod(const struct start_check *check)
     if (bytes_equal_string(own_assignment(check)->reason, "Restarting")) /* See `control_resume`. */
         return true;
     if (!workload->controller->per_node)
-        store_each_stale_assignment_brief_of(store, workload->uid, note_newest_started, &lost);
+        STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload->uid, .is_stale = true)
+            note_newest_started(&lost, assignment);
     if (lost.node == 0)
         return false;
-    store_each_assignment_brief_of(store, workload->uid, note_newest_started, &live);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload->uid)
+        note_newest_started(&live, assignment);
     const struct wire_assignment *old = store_assignment(store, lost.node, lost.pod_uid);
     return live.node == 0 && old != NULL &&
            wire_resources_equal(&old->requests, &own_assignment(check)->requests);
@@ -312,9 +314,10 @@ static boot_ms_t check_quotas(struct start_check *check)
     const size_t run_bytes = ctx->control->run_bytes;
     each_counted_pod(check, note_uncounted, check);
     if (check->has_uncounted)
-        store_each_object(store,
-                          model_key_prefix(&model_kind_resourcequota, check->namespace_name, text),
-                          check_quota, check);
+        STORE_OBJECTS_FOREACH (
+            quota, store, model_key_prefix(&model_kind_resourcequota, check->namespace_name, text))
+            if (check->message.size_bytes == 0)
+                check_quota(check, quota);
     if (check->message.size_bytes == 0)
         return 0;
     const boot_ms_t retry_boot_ms = ctx->view->now.boot_ms + RETRY_MS +

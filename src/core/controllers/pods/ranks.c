@@ -105,35 +105,22 @@ bool ranks_allow_start(const struct reconcile_context *ctx, const struct workloa
     return false;
 }
 
-struct download_search {
-    const struct store *store;
-    const uint8_t *pod_uid;
-    uint32_t attempt;
-    bool is_found;
-};
-
-/* A pod has no container statuses until it is in its node's runtime. */
-static bool find_download(void *context, const struct store_assignment_brief *brief)
-{
-    struct download_search *search = context;
-    if (brief->attempt != search->attempt || memcmp(brief->pod_uid, search->pod_uid, 16) == 0 ||
-        (brief->state != WIRE_ASSIGNMENT_STATE_INTENT &&
-         brief->state != WIRE_ASSIGNMENT_STATE_STARTING &&
-         brief->state != WIRE_ASSIGNMENT_STATE_WAITING))
-        return true;
-    const struct wire_assignment *rank =
-        store_assignment(search->store, brief->node, brief->pod_uid);
-    search->is_found = rank != NULL && rank->containers_count == 0 &&
-                       !bytes_equal_string(rank->message, DOWNLOADED_MESSAGE);
-    return !search->is_found;
-}
-
 const char *control_gang_wait(const struct store *store, const uint8_t pod_uid[static 16])
 {
     const struct wire_assignment *own = store_assignment_of_pod(store, pod_uid);
     if (own == NULL || own->attempt == 0)
         return NULL;
-    struct download_search search = {.store = store, .pod_uid = pod_uid, .attempt = own->attempt};
-    store_each_assignment_brief_of(store, own->slot.workload_uid, find_download, &search);
-    return search.is_found ? DOWNLOADED_MESSAGE : NULL;
+    STORE_BRIEFS_FOREACH (brief, store, .workload_uid = own->slot.workload_uid) {
+        if (brief->attempt != own->attempt || memcmp(brief->pod_uid, pod_uid, 16) == 0 ||
+            (brief->state != WIRE_ASSIGNMENT_STATE_INTENT &&
+             brief->state != WIRE_ASSIGNMENT_STATE_STARTING &&
+             brief->state != WIRE_ASSIGNMENT_STATE_WAITING))
+            continue;
+        const struct wire_assignment *rank = store_assignment(store, brief->node, brief->pod_uid);
+        /* A pod has no container statuses until it is in its node's runtime. */
+        if (rank != NULL && rank->containers_count == 0 &&
+            !bytes_equal_string(rank->message, DOWNLOADED_MESSAGE))
+            return DOWNLOADED_MESSAGE;
+    }
+    return NULL;
 }

@@ -1,6 +1,7 @@
 #include "unreachable.h"
 
 #include "base/memory.h"
+#include "base/memory_auto.h"
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -60,32 +61,6 @@ struct unreachable_pod {
     uint64_t mutation;
 };
 
-struct unreachable_pods {
-    struct unreachable_pod *items;
-    size_t count, capacity;
-    bool takes_all;
-};
-
-static bool note_unreachable(void *context, const struct store_assignment_brief *assignment)
-{
-    struct unreachable_pods *unreachable_pods = context;
-    if (unreachable_pods->takes_all || assignment->awaited) {
-        MEM_GROW(unreachable_pods->items, unreachable_pods->count, unreachable_pods->capacity);
-        unreachable_pods->items[unreachable_pods->count++] = (struct unreachable_pod){
-            pod_info_of(assignment), assignment->ordinal, assignment->mutation};
-    }
-    return true;
-}
-
-static bool note_started(void *context, const struct store_assignment_brief *assignment)
-{
-    bool *found = context;
-    *found = !assignment->awaited && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT &&
-             assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-             assignment->state != WIRE_ASSIGNMENT_STATE_FAILED;
-    return !*found;
-}
-
 /* Returns true if the pod would keep running if its node were reachable. */
 static bool is_wanted(const struct reconcile_context *ctx, const struct control_workload *workload,
                       const struct unreachable_pod *unreachable_pod)
@@ -93,9 +68,12 @@ static bool is_wanted(const struct reconcile_context *ctx, const struct control_
     const struct controller *controller = workload->controller;
     const struct model_workload *spec = workload->spec;
     struct wire_slot slot = workload_slot(workload, unreachable_pod->ordinal);
-    bool is_replaced = false;
-    store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_started, &is_replaced);
-    if (is_replaced || unreachable_pod->pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = &slot)
+        if (!assignment->awaited && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT &&
+            assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+            assignment->state != WIRE_ASSIGNMENT_STATE_FAILED)
+            return false; /* It has been replaced. */
+    if (unreachable_pod->pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
         unreachable_was_deleted(ctx->view->store, workload, unreachable_pod->ordinal,
                                 unreachable_pod->pod_info.pod_uid))
         return false;
@@ -130,21 +108,23 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
 
 static void update_awaited(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct unreachable_pods unreachable_pods = {.takes_all = false};
-    store_each_assignment_brief_of(ctx->view->store, workload->uid, note_unreachable,
-                                   &unreachable_pods);
-    unreachable_pods.takes_all = true;
-    if (profiles_may_await(workload))
-        store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_unreachable,
-                                             &unreachable_pods);
-    for (size_t i = 0; i < unreachable_pods.count; i++) {
-        const struct pod_info *pod_info = &unreachable_pods.items[i].pod_info;
-        bool awaited = is_awaited(ctx, workload, &unreachable_pods.items[i]);
+    MEM_AUTO struct unreachable_pod *pods = NULL;
+    size_t count = 0, capacity = 0;
+    for (int is_stale = 0; is_stale <= profiles_may_await(workload); is_stale++)
+        STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
+                              .is_stale = is_stale)
+            if (is_stale || assignment->awaited) {
+                MEM_GROW(pods, count, capacity);
+                pods[count++] = (struct unreachable_pod){pod_info_of(assignment),
+                                                         assignment->ordinal, assignment->mutation};
+            }
+    for (size_t i = 0; i < count; i++) {
+        const struct pod_info *pod_info = &pods[i].pod_info;
+        bool awaited = is_awaited(ctx, workload, &pods[i]);
         if (awaited != pod_info->awaited)
             ctx->output->await_assignment(ctx->output->context, pod_info->node, pod_info->pod_uid,
                                           awaited);
     }
-    mem_free(unreachable_pods.items);
 }
 
 void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)

@@ -74,21 +74,6 @@ static void mark(const struct marking *marking, const struct store_object *objec
         }
 }
 
-static bool mark_content(void *context, const struct store_object *object)
-{
-    mark(context, object);
-    return true;
-}
-
-static bool mark_condemned(void *context, const struct store_object *object)
-{
-    const struct marking *marking = context;
-    if (object_controller_custom_objects.concerns(
-            &(struct object_view){.object = object, .store = marking->store}))
-        mark(marking, object);
-    return true;
-}
-
 static void mark_key(const struct marking *marking, const char *key)
 {
     const struct store_object *object = store_object(marking->store, key);
@@ -110,10 +95,14 @@ static void mark_contents(struct marking *marking, const char *namespace_name)
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (info->namespaced)
-            store_each_object(marking->store, model_key_prefix(info, namespace_name, prefix),
-                              mark_content, marking);
+            STORE_OBJECTS_FOREACH (object, marking->store,
+                                   model_key_prefix(info, namespace_name, prefix))
+                mark(marking, object);
     }
-    custom_objects_each_in(marking->store, namespace_name, mark_content, marking);
+    prefix[0] = '\0';
+    while (custom_objects_next_prefix(marking->store, namespace_name, prefix))
+        STORE_OBJECTS_FOREACH (object, marking->store, prefix)
+            mark(marking, object);
 }
 
 /* Queues the namespace of a deleted object if it is waiting to become empty. */
@@ -128,15 +117,6 @@ static void mark_namespace(const struct marking *marking, const char *deleted_ke
         mark(marking, namespace);
 }
 
-static bool mark_reloaded(void *context, const struct store_object *object)
-{
-    const struct marking *marking = context;
-    if (object_controller_reloader.concerns(&(struct object_view){.object = object}))
-        task_due(&marking->control->tasks, object->key, marking->now.boot_ms + RELOAD_DELAY_MS,
-                 true);
-    return true;
-}
-
 /* Queues the workloads that a change to this ConfigMap or Secret may restart. */
 static void mark_config_users(struct marking *marking, const char *config_key)
 {
@@ -147,38 +127,23 @@ static void mark_config_users(struct marking *marking, const char *config_key)
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (info->has_rollouts)
-            store_each_object(marking->store, model_key_prefix(info, key.namespace_name, prefix),
-                              mark_reloaded, marking);
+            STORE_OBJECTS_FOREACH (object, marking->store,
+                                   model_key_prefix(info, key.namespace_name, prefix))
+                if (object_controller_reloader.concerns(&(struct object_view){.object = object}))
+                    task_due(&marking->control->tasks, object->key,
+                             marking->now.boot_ms + RELOAD_DELAY_MS, true);
     }
-}
-
-static bool mark_unbound(void *context, const struct store_object *pvc)
-{
-    const struct marking *marking = context;
-    if (pv_binding_or_reservation(marking->store, pvc) == NULL)
-        task_due(&marking->control->tasks, pvc->key, marking->now.boot_ms, false);
-    return true;
-}
-
-struct volume_marking {
-    const struct marking *marking;
-    const char *claim_name;
-};
-
-static bool mark_volume(void *context, const struct store_object *pv)
-{
-    const struct volume_marking *search = context;
-    if (model_json_contains(pv->body, search->claim_name, 0))
-        mark(search->marking, pv);
-    return true;
 }
 
 /* Queues the PersistentVolumes that may name a deleted PVC. */
 static void mark_volumes_of(const struct marking *marking, const char *claim_key)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    store_each_object(marking->store, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                      mark_volume, &(struct volume_marking){marking, strrchr(claim_key, '/') + 1});
+    STORE_OBJECTS_FOREACH (pv, marking->store,
+                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+        if (strcmp(KUBE_OF(persistent_volume, pv)->spec->claim_ref->name,
+                   strrchr(claim_key, '/') + 1) == 0)
+            mark(marking, pv);
 }
 
 static void mark_owners(const struct marking *marking, const struct store_object *object)
@@ -240,8 +205,10 @@ void control_object_written(struct control *control, const struct store *store, 
     if (kind == &model_kind_persistentvolume)
         control->attachments.revision++;
     if (object != NULL && pv_may_satisfy_claims(object))
-        store_each_object(store, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, target),
-                          mark_unbound, &marking);
+        STORE_OBJECTS_FOREACH (pvc, store,
+                               model_key_prefix(&model_kind_persistentvolumeclaim, NULL, target))
+            if (pv_binding_or_reservation(store, pvc) == NULL)
+                task_due(&control->tasks, pvc->key, now.boot_ms, false);
     if (here && object != NULL && kind != NULL && kind->holds_data)
         mark_config_users(&marking, key);
     if (object != NULL) {
@@ -249,13 +216,17 @@ void control_object_written(struct control *control, const struct store *store, 
         wake_owners(&marking, object);
         mark(&marking, object);
     }
-    if (kind != NULL && kind->defines_resource)
-        custom_objects_each_affected(store, key, mark_condemned, &marking);
+    if (kind != NULL && kind->defines_resource && custom_objects_affected(store, key, target))
+        STORE_OBJECTS_FOREACH (custom, store, target)
+            if (object_controller_custom_objects.concerns(
+                    &(struct object_view){.object = custom, .store = store}))
+                mark(&marking, custom);
     bool was_deleted = store_last_deletion(store, key) != 0;
     if (was_deleted && kind != NULL && kind->owns_volume_data)
         mark_volumes_of(&marking, key);
     if (was_deleted)
-        owned_each(&control->tasks, key, mark_related, &marking);
+        OWNED_FOREACH (owned, &control->tasks, key)
+            mark_key(&marking, owned->child);
     if (strncmp(key, prefix, prefix_bytes) == 0 &&
         (was_deleted || namespaces_find_terminating(store, key + prefix_bytes) != NULL))
         mark_contents(&marking, key + prefix_bytes);

@@ -67,14 +67,13 @@ static const char *failure_of(const struct wire_assignment *assignment, const js
     return assignment->ready ? NULL : "is no longer Ready";
 }
 
-static bool survey_pod(void *context, const struct wire_assignment *assignment)
+static void survey_pod(struct survey *survey, const struct wire_assignment *assignment)
 {
-    struct survey *survey = context;
     char uid[MODEL_UID_TEXT_BYTES], id[MODEL_UID_TEXT_BYTES + 24];
     if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
         assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return true;
+        return;
     survey->pods_count++;
     survey->ready_count += assignment->ready && assignment->template_hash == survey->template_hash;
     /* Include the node's generation, so that a pod counts as new after a reboot. */
@@ -94,7 +93,6 @@ static bool survey_pod(void *context, const struct wire_assignment *assignment)
                                   json_pack("{s:I, s:I}", "sequence", (json_int_t)assignment->seq,
                                             "restarts", restarts_of(assignment)));
     }
-    return true;
 }
 
 static void survey_workload(const struct object_view *view, const struct model_service *service,
@@ -108,7 +106,8 @@ static void survey_workload(const struct object_view *view, const struct model_s
         return;
     survey->template_hash = workload->template_hash;
     survey->version = hash64_pair(survey->version, workload->template_hash);
-    store_each_assignment_of(view->store, workload->uid, survey_pod, survey);
+    STORE_ASSIGNMENTS_FOREACH (assignment, view->store, .workload_uid = workload->uid)
+        survey_pod(survey, assignment);
 }
 
 /* Surveys the pods behind one Service. O(workloads). */

@@ -151,16 +151,15 @@ static bool share_host_port(const struct model_workload *a, const struct model_w
 /* Collects a possible victim. Skips terminating pods, which free their resources anyway. A gang
  * cannot wait for that, because it needs all of its places at once. It takes such pods first.
  * Any pod first takes what a rank has kept after it succeeded. */
-static bool add_occupant(void *context, const struct wire_assignment *assignment)
+static void add_occupant(struct preemptor *preemptor, const struct wire_assignment *assignment)
 {
-    struct preemptor *preemptor = context;
     const bool is_stopping = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     const bool is_idle = assignment_keeps_resources(assignment);
     if ((is_stopping && !preemptor->workload->is_gang) ||
         (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && !is_idle) ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
         is_preemptor(preemptor, assignment->pod_uid))
-        return true;
+        return;
     const struct control_workload *workload =
         workload_find(preemptor->ctx->control, assignment->slot.workload_uid);
     const struct pod_profile *profile =
@@ -180,7 +179,6 @@ static bool add_occupant(void *context, const struct wire_assignment *assignment
         yielding_price(preemptor->ctx, &preemptor->taker, workload, assignment, occupant);
     memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
     take_amounts(&preemptor->demand, &assignment->requests, occupant->amounts);
-    return true;
 }
 
 enum obstacle { OBSTACLE_NONE, OBSTACLE_ON_NODE, OBSTACLE_ELSEWHERE };
@@ -266,8 +264,8 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
     const struct demand *demand = &preemptor->demand;
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     preemptor->count = 0;
-    store_each_assignment_of_node(preemptor->ctx->view->store, member->node, add_occupant,
-                                  preemptor);
+    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, preemptor->ctx->view->store, member->node)
+        add_occupant(preemptor, assignment);
     if (mark_obstacles(preemptor, member) == OBSTACLE_ELSEWHERE)
         return false;
     for (size_t i = 0; i < preemptor->affinity.count; i++)
@@ -302,7 +300,8 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
         const struct control_member *member = member_of(ctx->view, demand->nodes[i]);
         uint64_t left[PLACE_AMOUNTS_MAX] = {0}, count = demand->traits.is_exclusive ? 1 : SLOTS_MAX;
         preemptor.count = 0;
-        store_each_assignment_of_node(ctx->view->store, member->node, add_occupant, &preemptor);
+        STORE_NODE_ASSIGNMENTS_FOREACH (assignment, ctx->view->store, member->node)
+            add_occupant(&preemptor, assignment);
         take_amounts(&preemptor.demand, &member->record->capacity, left);
         for (size_t j = 0; j < preemptor.demand.count; j++) {
             for (size_t k = 0; k < preemptor.count; k++)

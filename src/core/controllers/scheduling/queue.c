@@ -29,13 +29,6 @@ struct queue_pass {
     uint32_t count, group_count;
 };
 
-static bool note_stale_pod(void *context, const struct store_assignment_brief *assignment)
-{
-    (void)assignment;
-    *(bool *)context = true;
-    return false;
-}
-
 static int compare_node_ids(const void *a, const void *b)
 {
     return compare_u64(*(const uint64_t *)a, *(const uint64_t *)b);
@@ -272,18 +265,6 @@ static void yield_kept_places(const struct queue_pass *pass)
     workload_schedule(ctx->control, pass->workload, *until_boot_ms);
 }
 
-/* An edit that is not rolled out must not change the namespace's share. */
-static bool charge_old_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct control_workload *workload = context;
-    if (assignment->template_hash != workload->template_hash &&
-        assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-        assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-        assignment->state != WIRE_ASSIGNMENT_STATE_FAILED)
-        place_account_charge(workload->account, &assignment->requests);
-    return true;
-}
-
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct workload_view *view, struct candidates *candidates)
 {
@@ -302,11 +283,20 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
         workload->settled_size = room_size(workload->spec);
     /* A node that started after the loss has never seen the slots assigned. */
     if (workload->vacancies_count > 0 && !own.is_batch && !workload->settled_size.is_known)
-        store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_stale_pod,
-                                             &pass.has_lost_pods);
+        STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
+                              .is_stale = true) {
+            pass.has_lost_pods = true;
+            break;
+        }
     place_account_reset(ctx->control->queue, &workload->account, &own);
+    /* An edit that is not rolled out must not change the namespace's share. */
     if (own.running_count < view->pods.active - view->adopted.pods.active)
-        store_each_assignment_of(ctx->view->store, workload->uid, charge_old_pod, workload);
+        STORE_ASSIGNMENTS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid)
+            if (assignment->template_hash != workload->template_hash &&
+                assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+                assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+                assignment->state != WIRE_ASSIGNMENT_STATE_FAILED)
+                place_account_charge(workload->account, &assignment->requests);
     /* Lost old pods go first, unless the workload was edited since; see `open_time`. */
     add_vacancies(&pass, workload->base_lost_boot_ms != 0);
     add_vacancies(&pass, workload->base_lost_boot_ms == 0);

@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 
+#include "base/backoff.h"
 #include "control_internal.h"
 #include "scheduling.h"
 
@@ -296,36 +297,22 @@ void balance_run(const struct reconcile_context *ctx)
 
 /* ---- Accepting pods */
 
-struct tally {
-    uint64_t self, holder;
-    uint32_t own_count, holder_count;
-};
-
-static bool note_holder(void *context, const struct store_assignment_brief *assignment)
-{
-    ((struct tally *)context)->holder = assignment->node;
-    return false;
-}
-
-static bool note_replica(void *context, const struct store_assignment_brief *assignment)
-{
-    struct tally *tally = context;
-    if (assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING) {
-        tally->own_count += assignment->node == tally->self;
-        tally->holder_count += assignment->node == tally->holder;
-    }
-    return true;
-}
-
 /* Several nodes may offer at once, so the replicas are counted again here. */
 bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct wire_slot *slot)
 {
-    struct tally tally = {.self = ctx->control->config.node};
-    store_each_assignment_brief_of_slot(ctx->view->store, slot, note_holder, &tally);
-    store_each_assignment_brief_of(ctx->view->store, slot->workload_uid, note_replica, &tally);
-    if (tally.own_count + 1 != tally.holder_count)
-        return tally.own_count < tally.holder_count;
+    uint64_t holder = 0;
+    uint32_t own_count = 0, holder_count = 0;
+    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = slot)
+        if (holder == 0)
+            holder = assignment->node;
+    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = slot->workload_uid)
+        if (assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING) {
+            own_count += assignment->node == ctx->control->config.node;
+            holder_count += assignment->node == holder;
+        }
+    if (own_count + 1 != holder_count)
+        return own_count < holder_count;
     const struct loads loads = loads_of(ctx);
     return loads.self != NULL &&
            loads.own_ppm + pod_ppm(&loads, &workload->spec->requests, loads.self) <= loads.mean_ppm;
@@ -337,7 +324,7 @@ bool balance_timed_out(const struct reconcile_context *ctx, struct control_workl
                        struct control_pod *pod, bool is_followed)
 {
     uint32_t attempts_count = workload->respread.attempts_count;
-    uint64_t ready_ms = (uint64_t)READY_MS << (attempts_count > 1 ? attempts_count - 1 : 0);
+    uint64_t ready_ms = backoff_ms(attempts_count > 1 ? attempts_count : 1, READY_MS, UINT64_MAX);
     boot_ms_t until_boot_ms = pod->offered_boot_ms + (is_followed ? ready_ms : RESPONSE_MS);
     if (ctx->view->now.boot_ms >= until_boot_ms)
         return true;

@@ -2,6 +2,7 @@
  * other nodes were full, tainted or not selected, and a rolling update replaces each pod in place.
  * A node offers one pod at a time to a node that has at least two replicas fewer. Each such move
  * lowers the sum of the squared replica counts, so the moves come to an end. */
+#include "base/backoff.h"
 #include "control_internal.h"
 #include "scheduling.h"
 
@@ -71,7 +72,8 @@ void respread_check(const struct reconcile_context *ctx, struct control_workload
     if (pods_count != state->pods_count || workload->generation != state->generation)
         *state = (struct respread){.pods_count = pods_count, .generation = workload->generation};
     if (state->due_boot_ms == 0)
-        state->due_boot_ms = now_boot_ms + ((uint64_t)DELAY_MS << state->attempts_count);
+        state->due_boot_ms =
+            now_boot_ms + backoff_ms(state->attempts_count + 1, DELAY_MS, UINT64_MAX);
     if (now_boot_ms >= state->due_boot_ms) {
         if (offer_one(ctx, workload)) {
             state->attempts_count += state->attempts_count < DOUBLINGS_MAX;

@@ -2,6 +2,7 @@
  * path. Such a pod keeps its slot and is retried here with backoff, because other nodes would most
  * likely fail the same way. Occasionally the slot moves to a node that has not rejected it
  * recently, in case that node has the image or the path. */
+#include "base/backoff.h"
 #include "control_internal.h"
 #include "scheduling.h"
 
@@ -28,10 +29,7 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
 
 static uint64_t pause_ms(uint32_t rejections_count)
 {
-    uint64_t ms = MOVE_MS;
-    for (uint32_t i = 0; i < rejections_count && ms < MOVE_MS_MAX; i++)
-        ms *= 2;
-    return ms < MOVE_MS_MAX ? ms : MOVE_MS_MAX;
+    return backoff_ms((uint64_t)rejections_count + 1, MOVE_MS, MOVE_MS_MAX);
 }
 
 static void move(const struct reconcile_context *ctx, struct control_pod *pod)

@@ -35,13 +35,12 @@ struct search {
     uint32_t rank;
 };
 
-static bool note_holder(void *context, const struct store_assignment_brief *assignment)
+static void note_holder(struct search *search, const struct store_assignment_brief *assignment)
 {
-    struct search *search = context;
     const struct pod_info pod = pod_info_of(assignment);
     if (!workload_has_slot(search->workload, assignment->ordinal) ||
         pod.state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return true;
+        return;
     struct holder *holder = &search->holders[assignment->ordinal];
     bool is_own = pod.node == search->ctx->control->config.node;
     if (is_own) {
@@ -52,11 +51,10 @@ static bool note_holder(void *context, const struct store_assignment_brief *assi
     *holder = (struct holder){.template_hash = pod.template_hash};
     if (is_own || pod_info_is_finished(&pod) ||
         search->ctx->view->now.wall_ms < pod.created_wall_ms + POD_AGE_MS_MIN)
-        return true;
+        return;
     holder->node = pod.node;
     memcpy(holder->pod_uid, pod.pod_uid, sizeof(holder->pod_uid));
     search->holders_count++;
-    return true;
 }
 
 /* Returns true if this node is meant to keep a replica of one of the slot's volumes. */
@@ -166,8 +164,10 @@ static bool examine_workload(const struct reconcile_context *ctx,
                             .holders = MEM_NEW_ARRAY(struct holder, workload->slots_count),
                             .rank = SUCCESSORS_MAX};
     /* A pod on a live node overrides the pod that it replaced. */
-    store_each_stale_assignment_brief_of(store, workload->uid, note_holder, &search);
-    store_each_assignment_brief_of(store, workload->uid, note_holder, &search);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload->uid, .is_stale = true)
+        note_holder(&search, assignment);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload->uid)
+        note_holder(&search, assignment);
     store_enter(store, workload->key);
     bool is_done = search.holders_count == 0 || examine_slots(&search, takeovers);
     store_leave(store);

@@ -23,17 +23,13 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
     return pod_info;
 }
 
-static bool add_pod_info(void *context, const struct store_assignment_brief *assignment)
-{
-    const struct pod_info pod_info = pod_info_of(assignment);
-    buf_append(context, &pod_info, sizeof(pod_info));
-    return true;
-}
-
 struct pod_info *slot_pods(const struct store *store, struct wire_slot slot)
 {
     struct buf pods = BUF_INIT;
-    store_each_assignment_brief_of_slot(store, &slot, add_pod_info, &pods);
+    STORE_BRIEFS_FOREACH (assignment, store, .slot = &slot) {
+        const struct pod_info pod_info = pod_info_of(assignment);
+        buf_append(&pods, &pod_info, sizeof(pod_info));
+    }
     buf_append(&pods, &(struct pod_info){.present = false}, sizeof(struct pod_info));
     return (void *)buf_take(&pods, NULL);
 }
@@ -68,11 +64,14 @@ bool pod_has_completed(const struct control_workload *workload, const struct pod
            !workload->controller->runs_to_completion && !workload->controller->standalone;
 }
 
-bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment)
+uint64_t unfinished_pod_node(const struct store *store, const uint8_t workload_uid[static 16])
 {
-    const struct pod_info pod_info = pod_info_of(assignment);
-    *(bool *)context = !pod_info_is_finished(&pod_info);
-    return pod_info_is_finished(&pod_info);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload_uid) {
+        const struct pod_info pod_info = pod_info_of(assignment);
+        if (!pod_info_is_finished(&pod_info))
+            return assignment->node;
+    }
+    return 0;
 }
 
 /* Returns true if `a` outranks `b`. Within a template, a succeeded pod outranks a running one, so

@@ -9,13 +9,6 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 
-struct object_owned {
-    RB_ENTRY(object_owned) by_owner;
-    RB_ENTRY(object_owned) by_child;
-    const char *owner, *child; /* Point into `text`, except in a search key. */
-    char text[];
-};
-
 static int compare_by_owner(const struct object_owned *a, const struct object_owned *b)
 {
     int order = strcmp(a->owner, b->owner);
@@ -71,15 +64,21 @@ void owned_note(struct object_tasks *tasks, const char *key, const struct store_
     }
 }
 
-void owned_each(const struct object_tasks *tasks, const char *owner, owned_visit visit,
-                void *context)
+struct object_owned *owned_next(const struct object_tasks *tasks, const char *owner,
+                                struct object_owned *last)
 {
     struct object_owned first = {.owner = owner, .child = ""};
     /* Copy the head to drop const; the search only reads. */
     struct owned_by_owner tree = tasks->by_owner;
-    const struct object_owned *owned = RB_NFIND(owned_by_owner, &tree, &first);
-    for (; owned != NULL && strcmp(owned->owner, owner) == 0;
-         owned = RB_NEXT(owned_by_owner, NULL, (struct object_owned *)(uintptr_t)owned))
+    struct object_owned *owned = last != NULL ? RB_NEXT(owned_by_owner, NULL, last)
+                                              : RB_NFIND(owned_by_owner, &tree, &first);
+    return owned != NULL && strcmp(owned->owner, owner) == 0 ? owned : NULL;
+}
+
+void owned_each(const struct object_tasks *tasks, const char *owner, owned_visit visit,
+                void *context)
+{
+    OWNED_FOREACH (owned, tasks, owner)
         visit(context, owned->child);
 }
 
@@ -96,27 +95,18 @@ void owned_each_owner(const struct object_tasks *tasks, const char *child, owned
 
 #define DESCENDANTS_MAX 1024
 
-struct descendants {
-    const char *keys[DESCENDANTS_MAX];
-    size_t count;
-};
-
-static void note_descendant(void *context, const char *child)
-{
-    struct descendants *found = context;
-    if (found->count < DESCENDANTS_MAX)
-        found->keys[found->count++] = child;
-}
-
 bool owned_may_include_pvc(const struct object_tasks *tasks, const char *owner)
 {
-    struct descendants found = {.keys = {owner}, .count = 1};
-    for (size_t i = 0; i < found.count; i++) {
-        const struct model_kind_info *kind = model_key_kind(found.keys[i]);
-        if (found.count == DESCENDANTS_MAX ||
+    const char *keys[DESCENDANTS_MAX] = {owner};
+    size_t count = 1;
+    for (size_t i = 0; i < count; i++) {
+        const struct model_kind_info *kind = model_key_kind(keys[i]);
+        if (count == DESCENDANTS_MAX ||
             (kind != NULL && kind->owns_volume_data && !model_kind_is_workload(kind)))
             return true;
-        owned_each(tasks, found.keys[i], note_descendant, &found);
+        OWNED_FOREACH (owned, tasks, keys[i])
+            if (count < DESCENDANTS_MAX)
+                keys[count++] = owned->child;
     }
     return false;
 }
@@ -141,17 +131,9 @@ void object_derive_uid(const uint8_t owner_uid[static 16], const char *key, uint
     ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
 }
 
-static void note_one(void *context, const char *child)
-{
-    (void)child;
-    *(bool *)context = true;
-}
-
 bool control_owns(const struct control *control, const char *key)
 {
-    bool found = false;
-    owned_each(&control->tasks, key, note_one, &found);
-    return found;
+    return owned_next(&control->tasks, key, NULL) != NULL;
 }
 
 const struct store_object *namespaces_find_terminating(const struct store *store, const char *name)

@@ -4,6 +4,21 @@
 
 #include "state/work_queue.h"
 
+struct object_owned {
+    RB_ENTRY(object_owned) by_owner;
+    RB_ENTRY(object_owned) by_child;
+    const char *owner, *child; /* Point into `text`, except in a search key. */
+    char text[];
+};
+
+/* Loops over the dependents of an owner, or of an earlier one of the same name. The body must not
+ * write objects. */
+#define OWNED_FOREACH(owned, tasks, owner)                                                         \
+    for (struct object_owned *owned = owned_next(tasks, owner, NULL); owned != NULL;               \
+         owned = owned_next(tasks, owner, owned))
+struct object_owned *owned_next(const struct object_tasks *tasks, const char *owner,
+                                struct object_owned *last);
+
 /* Updates the index for `key`. `object` is its current object, or NULL. */
 void owned_note(struct object_tasks *tasks, const char *key, const struct store_object *object);
 typedef void (*owned_visit)(void *context, const char *key);

@@ -222,24 +222,9 @@ struct control_workload *placed_after(const struct control_workload *workload)
     return RB_NEXT(control_placed, NULL, next);
 }
 
-struct holder_search {
-    uint64_t node; /* A node with a pod of the workload; 0 if none. */
-};
-
-static bool find_holder(void *context, const struct store_assignment_brief *assignment)
-{
-    struct holder_search *search = context;
-    const struct pod_info pod_info = pod_info_of(assignment);
-    if (!pod_info_is_finished(&pod_info))
-        search->node = assignment->node;
-    return search->node == 0;
-}
-
 uint64_t workload_holder(const struct control_view *view, const struct control_workload *workload)
 {
-    struct holder_search search = {.node = 0};
-    store_each_assignment_brief_of(view->store, workload->uid, find_holder, &search);
-    return search.node;
+    return unfinished_pod_node(view->store, workload->uid);
 }
 
 uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,

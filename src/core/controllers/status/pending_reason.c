@@ -134,14 +134,6 @@ static void describe_assignment(const struct control_view *view, const struct po
                    (const char *)assignment->message.data);
 }
 
-static bool describe_update(void *why, const struct wire_assignment *assignment)
-{
-    const bool waits = bytes_have_prefix(assignment->message, UPDATE_MESSAGE);
-    if (waits)
-        buf_append(why, assignment->message.data, assignment->message.size_bytes);
-    return !waits;
-}
-
 static void describe_vacancy(const struct control *control, const struct control_view *view,
                              const struct control_workload *workload, const struct wire_slot *slot,
                              uint64_t template_hash, struct buf *why)
@@ -176,7 +168,11 @@ static void describe_vacancy(const struct control *control, const struct control
         return;
     if (has_version && is_current &&
         (workload->yielding.hands_over || version.spec->sources_count > 0))
-        store_each_assignment_of(view->store, workload->uid, describe_update, why);
+        STORE_ASSIGNMENTS_FOREACH (assignment, view->store, .workload_uid = workload->uid)
+            if (bytes_have_prefix(assignment->message, UPDATE_MESSAGE)) {
+                buf_append_bytes(why, assignment->message);
+                return;
+            }
     if (why->size_bytes > 0)
         return;
     json_auto_t *counts =

@@ -26,21 +26,19 @@ struct revision_use {
     json_int_t all, ready, available;
 };
 
-static bool count_pod(void *context, const struct store_assignment_brief *assignment)
+static void count_pod(struct revision_use *use, const struct store_assignment_brief *assignment)
 {
-    struct revision_use *use = context;
     const struct pod_info pod_info = pod_info_of(assignment);
     char hash[MODEL_REVISION_HASH_BYTES];
     uint64_t in_ms;
     if (strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) !=
             0 ||
         pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
-        return true;
+        return;
     use->all++;
     use->ready += pod_info.ready;
     use->available +=
         pod_info_is_available(&pod_info, use->min_ready_seconds, use->now_wall_ms, &in_ms);
-    return true;
 }
 
 static void count_pending_pod(void *context, uint32_t slot, uint64_t template_hash)
@@ -79,7 +77,8 @@ bool revision_status(const struct control *control, const struct control_view *v
                                .now_wall_ms = view->now.wall_ms,
                                .min_ready_seconds = (uint32_t)json_integer_value(json)};
     revision_copy_hash(workload, object->body, use.hash);
-    store_each_assignment_brief_of(view->store, owners[0].uid, count_pod, &use);
+    STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = owners[0].uid)
+        count_pod(&use, assignment);
     count_pending_pods(control, view, owners[0].uid, &use);
     json_auto_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
                                     use.ready, "availableReplicas", use.available,

@@ -2,32 +2,21 @@
 #include "controllers/priority.h"
 
 #include "model/kind.h"
+#include "model/kube/kubernetes.h"
+#include "store/loops.h"
 #include "store/objects.h"
 
-struct default_search {
-    struct model_priority priority;
-    bool found;
-};
-
-/* Finds the default PriorityClass. If there are several, the lowest applies, as in Kubernetes. */
-static bool note_default(void *context, const struct store_object *object)
+static struct model_priority priority_of(const struct kube_priority_class *class)
 {
-    struct default_search *search = context;
-    if (!model_priority_is_default(object->body))
-        return true;
-    struct model_priority priority = model_priority_read(object->body);
-    if (!search->found || priority.value < search->priority.value) {
-        search->priority = priority;
-        search->found = true;
-    }
-    return true;
+    return (struct model_priority){class->value, class->preemption_policy != KUBE_PREEMPTION_NEVER};
 }
 
 struct model_priority control_priority(const struct store *store, const char *class_name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct default_search search = {.priority = {.value = 0, .preempts = true}};
+    struct model_priority lowest = {.value = 0, .preempts = true};
+    bool found = false;
     size_t builtin = model_priority_builtin_find(class_name);
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         return (struct model_priority){.value = model_priority_builtins[builtin].value,
@@ -37,8 +26,13 @@ struct model_priority control_priority(const struct store *store, const char *cl
             ? store_object(store, model_key_format(&key, text))
             : NULL;
     if (object != NULL)
-        return model_priority_read(object->body);
-    store_each_object(store, model_key_prefix(&model_kind_priorityclass, NULL, text), note_default,
-                      &search);
-    return search.priority;
+        return priority_of(KUBE_OF(priority_class, object));
+    /* Of several default classes, the lowest applies, as in Kubernetes. */
+    STORE_OBJECTS_FOREACH (other, store, model_key_prefix(&model_kind_priorityclass, NULL, text)) {
+        const struct kube_priority_class *class = KUBE_OF(priority_class, other);
+        if (class->global_default && (!found || class->value < lowest.value))
+            lowest = priority_of(class);
+        found |= class->global_default;
+    }
+    return lowest;
 }

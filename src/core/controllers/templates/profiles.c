@@ -276,19 +276,18 @@ static struct pod_profile *profile_load(struct profiling *pass,
     return profile;
 }
 
-static bool profile_pod(void *context, const struct store_assignment_brief *pod)
+static void profile_pod(struct profiling *pass, const struct store_assignment_brief *pod)
 {
-    struct profiling *pass = context;
     if (pod->state == WIRE_ASSIGNMENT_STATE_FAILED ||
         (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && pod->attempt == 0))
-        return true; /* Only the rank of a gang holds anything once it has finished. */
+        return; /* Only the rank of a gang holds anything once it has finished. */
     const struct control_workload *object =
         pod_object_of(pass->control, pass->workload, pod->pod_uid);
     struct pod_profile *profile =
         profile_in(&pass->workload->profiles, pod->template_hash, pod->mutation);
     profile = profile != NULL ? profile : profile_load(pass, pod);
     if (profile == NULL)
-        return true;
+        return;
     profile->is_used = true;
     struct model_pod_labels admitted = profile->labels;
     admitted.ordinal = pod->ordinal;
@@ -297,7 +296,6 @@ static bool profile_pod(void *context, const struct store_assignment_brief *pod)
          !model_pod_labels_match(&(struct kube_label_selector){.match_labels = object->labels},
                                  &admitted)))
         pass->relabeled = hash64_pair(pass->relabeled, object->hlc) | 1;
-    return true;
 }
 
 bool profiles_update(struct control *control, const struct control_view *view,
@@ -311,7 +309,8 @@ bool profiles_update(struct control *control, const struct control_view *view,
             profiles->items[i]->mutation == 0 && !workload->complete &&
             profiles->items[i]->template_hash != workload->template_hash &&
             profiles->items[i]->template_hash == workload->stable.template_hash;
-    store_each_assignment_brief_of(view->store, workload->uid, profile_pod, &pass);
+    STORE_BRIEFS_FOREACH (pod, view->store, .workload_uid = workload->uid)
+        profile_pod(&pass, pod);
     for (size_t i = 0; i < profiles->count; i++)
         pass.has_changed = pass.has_changed || !profiles->items[i]->is_used;
     profiles_note_rules(control, workload);

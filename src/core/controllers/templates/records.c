@@ -89,23 +89,14 @@ bool records_workload_of(const char *key, uint8_t ret_uid[static 16])
 
 /* ---- Reading */
 
-static bool note_last(void *context, const struct store_object *object)
-{
-    *(const struct store_object **)context = object;
-    return true;
-}
-
-static bool note_first(void *context, const struct store_object *object)
-{
-    return !note_last(context, object);
-}
-
 bool records_find(const struct store *store, const struct control_workload *workload,
                   struct record_name name, struct admission_record *ret_record)
 {
     const struct store_object *object = NULL;
     char text[MODEL_UID_TEXT_BYTES];
-    store_each_object(store, key_of(workload, name).text, note_last, &object);
+    const struct key key = key_of(workload, name);
+    STORE_OBJECTS_FOREACH (last, store, key.text)
+        object = last;
     *ret_record = (struct admission_record){.mutation = 0};
     if (object == NULL || !parse_name(object->key, &ret_record->name))
         return false;
@@ -122,18 +113,15 @@ bool records_find(const struct store *store, const struct control_workload *work
     return true;
 }
 
-static bool add_record_name(void *context, const struct store_object *object)
-{
-    struct record_name name;
-    if (parse_name(object->key, &name) && name.id != 0)
-        buf_append(context, &name, sizeof(name));
-    return true;
-}
-
 struct record_name *records_list(const struct store *store, const struct control_workload *workload)
 {
     struct buf names = BUF_INIT;
-    store_each_object(store, key_with(workload, "").text, add_record_name, &names);
+    const struct key key = key_with(workload, "");
+    STORE_OBJECTS_FOREACH (object, store, key.text) {
+        struct record_name name;
+        if (parse_name(object->key, &name) && name.id != 0)
+            buf_append(&names, &name, sizeof(name));
+    }
     buf_append(&names, &(struct record_name){.id = 0}, sizeof(struct record_name));
     return (void *)buf_take(&names, NULL);
 }
@@ -223,9 +211,10 @@ void records_rewrite(const struct control *control, const struct store *store,
 const struct store_object *records_failure(const struct store *store,
                                            const struct control_workload *workload, uint64_t node)
 {
-    const struct store_object *object = NULL;
-    store_each_object(store, failure_key(workload, node).text, note_first, &object);
-    return object;
+    const struct key key = failure_key(workload, node);
+    STORE_OBJECTS_FOREACH (object, store, key.text)
+        return object;
+    return NULL;
 }
 
 void records_failure_message(const struct store_object *failure, struct buf *message)
@@ -245,24 +234,15 @@ void records_set_failure(const struct reconcile_context *ctx,
               NULL);
 }
 
-struct abandoned_search {
-    const struct control_view *view;
-    uint64_t node;
-};
-
-static bool find_abandoned(void *context, const struct store_object *object)
-{
-    struct abandoned_search *search = context;
-    uint64_t node = 0;
-    (void)model_node_id_parse(strrchr(object->key, '.') + 1, 16, &node);
-    search->node = member_of(search->view, node) == NULL ? node : 0;
-    return search->node == 0;
-}
-
 uint64_t records_abandoned_failure(const struct reconcile_context *ctx,
                                    const struct control_workload *workload)
 {
-    struct abandoned_search search = {.view = ctx->view};
-    store_each_object(ctx->view->store, failure_key(workload, 0).text, find_abandoned, &search);
-    return search.node;
+    const struct key key = failure_key(workload, 0);
+    STORE_OBJECTS_FOREACH (object, ctx->view->store, key.text) {
+        uint64_t node = 0;
+        (void)model_node_id_parse(strrchr(object->key, '.') + 1, 16, &node);
+        if (node != 0 && member_of(ctx->view, node) == NULL)
+            return node;
+    }
+    return 0;
 }

@@ -161,18 +161,15 @@ struct template_search {
 static bool skip_other_template(void *context, const struct store_object *object)
 {
     struct template_search *search = context;
-    struct error ignored = ERROR_INIT;
-    struct model_workload spec;
     if (object->version.hlc < search->generation ||
         memcmp(object->uid, search->workload->uid, sizeof(object->uid)) != 0 ||
-        model_workload_decode(object->body, &spec, &ignored) < 0)
+        MODEL_WORKLOAD_OF(object) == NULL)
         return true;
     search->cost_bytes += object->body.size_bytes;
-    if (spec.template_hash == search->template_hash)
-        search->found = (struct saved_template){.template_hash = spec.template_hash,
+    if (MODEL_WORKLOAD_OF(object)->template_hash == search->template_hash)
+        search->found = (struct saved_template){.template_hash = search->template_hash,
                                                 .generation = object->version.hlc,
                                                 .body = object->body};
-    model_workload_fini(&spec);
     return search->found.generation == 0;
 }
 
@@ -214,18 +211,12 @@ static void use_template(struct control_workload *workload, uint64_t generation,
     old->used_generation = max_u64(old->used_generation, generation);
 }
 
-static bool use_assigned_template(void *context, const struct store_assignment_brief *assignment)
-{
-    use_template(context, assignment->object_generation, assignment->template_hash);
-    return true;
-}
-
 /* Lists everything that can name a template. */
 static void mark_templates_in_use(const struct reconcile_context *ctx,
                                   struct control_workload *workload)
 {
-    store_each_assignment_brief_of(ctx->view->store, workload->uid, use_assigned_template,
-                                   workload);
+    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid)
+        use_template(workload, assignment->object_generation, assignment->template_hash);
     if (workload->deleted)
         return;
     for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0); pod != NULL;

@@ -56,10 +56,7 @@ bool control_template_owner(const char *key, uint8_t ret_uid[static 16])
 bool saved_awaits_pods(const struct store *store, const char *key)
 {
     uint8_t uid[16];
-    bool has_pods = false;
-    if (control_template_owner(key, uid))
-        store_each_assignment_brief_of(store, uid, note_unfinished_pod, &has_pods);
-    return has_pods;
+    return control_template_owner(key, uid) && unfinished_pod_node(store, uid) != 0;
 }
 
 static bool read_saved_number(struct bytes spec, const char *name, uint64_t *ret_number)
@@ -85,18 +82,15 @@ struct saved_template saved_read(const struct store_object *object)
                : none;
 }
 
-static bool add_saved_hash(void *context, const struct store_object *object)
-{
-    const struct saved_template saved = saved_read(object);
-    if (saved.generation != 0)
-        buf_append(context, &saved.template_hash, sizeof(saved.template_hash));
-    return true;
-}
-
 void saved_list(const struct store *store, const struct control_workload *workload,
                 struct buf *hashes)
 {
-    store_each_object(store, saved_key_with(workload, SAVED_TEMPLATE).text, add_saved_hash, hashes);
+    const struct saved_key key = saved_key_with(workload, SAVED_TEMPLATE);
+    STORE_OBJECTS_FOREACH (object, store, key.text) {
+        const struct saved_template saved = saved_read(object);
+        if (saved.generation != 0)
+            buf_append(hashes, &saved.template_hash, sizeof(saved.template_hash));
+    }
 }
 
 bool saved_write(const struct reconcile_context *ctx, const struct control_workload *workload,

@@ -155,14 +155,6 @@ const struct store_object *adopted_object(const struct control *control, const s
                                                                                      : NULL;
 }
 
-static bool note_state(void *context, const struct store_assignment_brief *assignment)
-{
-    const struct pod_info pod_info = pod_info_of(assignment);
-    *(enum adopted_pod *)context =
-        pod_info_is_finished(&pod_info) ? ADOPTED_POD_FINISHED : ADOPTED_POD_ACTIVE;
-    return pod_info_is_finished(&pod_info);
-}
-
 enum adopted_pod adopted_pod_state(const struct control *control, const struct store *store,
                                    const struct store_object *pod)
 {
@@ -170,7 +162,12 @@ enum adopted_pod adopted_pod_state(const struct control *control, const struct s
     enum adopted_pod state = ADOPTED_POD_ABSENT;
     if (workload != NULL && workload->once.has_ended)
         return ADOPTED_POD_FINISHED;
-    store_each_assignment_brief_of(store, pod->uid, note_state, &state);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = pod->uid) {
+        const struct pod_info pod_info = pod_info_of(assignment);
+        if (!pod_info_is_finished(&pod_info))
+            return ADOPTED_POD_ACTIVE;
+        state = ADOPTED_POD_FINISHED;
+    }
     if (state == ADOPTED_POD_ABSENT && !adoptee_of(control, pod).is_bound)
         return ADOPTED_POD_ACTIVE;
     return state;
@@ -257,32 +254,10 @@ static bool is_updated(const struct control_workload *workload, const struct sto
 /* Stands for the template of an adopted Pod that differs from the workload's. */
 #define OUTDATED_TEMPLATE 1
 
-struct slot_pod {
-    store_assignment_brief_visit visit;
-    void *context;
-    uint32_t ordinal;
-    uint64_t template_hash;
-    bool is_deleted;
-};
-
-static bool visit_slot_pod(void *context, const struct store_assignment_brief *assignment)
-{
-    const struct slot_pod *pod = context;
-    struct store_assignment_brief own = *assignment;
-    own.ordinal = pod->ordinal;
-    own.template_hash = pod->template_hash;
-    own.object_generation = ADOPTED_GENERATION;
-    if (pod->is_deleted) { /* Its node may not have reported that yet. */
-        own.state = WIRE_ASSIGNMENT_STATE_STOPPING;
-        own.ready = false;
-    }
-    return pod->visit(pod->context, &own);
-}
-
 /* Returns the number of adopted Pods in slots. `visit` may be NULL. O(Pods in the namespace). */
 static size_t each_slot_pod(const struct control *control, const struct store *store,
-                            const struct control_workload *workload,
-                            store_assignment_brief_visit visit, void *context)
+                            const struct control_workload *workload, slot_pod_visit visit,
+                            void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
@@ -293,26 +268,37 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
     (void)model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
     for (const struct control_workload *other = unfinished_from(control, prefix);
          other != NULL && string_has_prefix(other->key, prefix); other = unfinished_after(other)) {
-        struct slot_pod pod = {.visit = visit, .context = context};
-        if (!find_slot(workload->key, other->key, &pod.ordinal) ||
-            !is_child(store, workload, other))
+        uint32_t ordinal;
+        if (!find_slot(workload->key, other->key, &ordinal) || !is_child(store, workload, other))
             continue;
         const struct store_object *object = store_object_by_uid(store, other->uid);
-        pod.is_deleted = object == NULL || model_deletion_of(object->body).marked;
-        pod.template_hash = object != NULL && is_updated(workload, object) ? workload->template_hash
-                                                                           : OUTDATED_TEMPLATE;
+        const bool is_deleted = object == NULL || model_deletion_of(object->body).marked;
+        const uint64_t template_hash = object != NULL && is_updated(workload, object)
+                                           ? workload->template_hash
+                                           : OUTDATED_TEMPLATE;
         if (visit != NULL)
-            store_each_assignment_brief_of(store, other->uid, visit_slot_pod, &pod);
+            STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = other->uid) {
+                struct store_assignment_brief own = *assignment;
+                own.ordinal = ordinal;
+                own.template_hash = template_hash;
+                own.object_generation = ADOPTED_GENERATION;
+                if (is_deleted) { /* Its node may not have reported that yet. */
+                    own.state = WIRE_ASSIGNMENT_STATE_STOPPING;
+                    own.ready = false;
+                }
+                visit(context, &own);
+            }
         count++;
     }
     return count;
 }
 
 void adopted_each_in_slots(const struct control *control, const struct store *store,
-                           const struct control_workload *workload,
-                           store_assignment_brief_visit visit, void *context)
+                           const struct control_workload *workload, slot_pod_visit visit,
+                           void *context)
 {
-    store_each_assignment_brief_of(store, workload->uid, visit, context);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload->uid)
+        visit(context, assignment);
     (void)each_slot_pod(control, store, workload, visit, context);
 }
 
@@ -326,7 +312,10 @@ static bool set_has_name(const struct reconcile_context *ctx, const char *pod_ke
         parse_member(pod_key, key, &ordinal) ? workloads_from(ctx->control, key) : NULL;
     for (; set != NULL && strcmp(set->key, key) == 0 && !found; set = workloads_after(set)) {
         const struct wire_slot slot = workload_slot(set, ordinal);
-        store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_unfinished_pod, &found);
+        STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = &slot) {
+            const struct pod_info pod_info = pod_info_of(assignment);
+            found |= !pod_info_is_finished(&pod_info);
+        }
     }
     return found;
 }
@@ -398,21 +387,19 @@ static struct tally tally_of(const struct control *control, const struct control
     return (struct tally){control, view, spec, key, uid, {.changes_boot_ms = BOOT_MS_NEVER}};
 }
 
-static bool count_pod(void *context, const struct store_assignment_brief *assignment)
+static void count_pod(struct tally *tally, const struct store_assignment_brief *assignment)
 {
-    struct tally *tally = context;
     const struct instant now = tally->view->now;
     const struct pod_info pod_info = pod_info_of(assignment);
     uint64_t in_ms;
     if (pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
-        return true;
+        return;
     tally->adopted.pods.active++;
     tally->adopted.pods.ready += pod_info.ready;
     tally->adopted.pods.available +=
         pod_info_is_available(&pod_info, tally->spec->min_ready_seconds, now.wall_ms, &in_ms);
     if (in_ms != UINT64_MAX && now.boot_ms + in_ms < tally->adopted.changes_boot_ms)
         tally->adopted.changes_boot_ms = now.boot_ms + in_ms;
-    return true;
 }
 
 static void add_counts(struct pod_counts *sum, const struct pod_counts *more)
@@ -423,9 +410,8 @@ static void add_counts(struct pod_counts *sum, const struct pod_counts *more)
     sum->updated += more->updated;
 }
 
-static void count_child(void *context, const char *key)
+static void count_child(struct tally *tally, const char *key)
 {
-    struct tally *tally = context;
     const struct store *store = tally->view->store;
     const struct store_object *object =
         adopted_object(tally->control, store, tally->key, tally->uid, key);
@@ -435,7 +421,8 @@ static void count_child(void *context, const char *key)
     struct tally child = tally_of(tally->control, tally->view, tally->spec, key, object->uid);
     struct pod_counts *pods = &child.adopted.pods;
     sum->any = true;
-    store_each_assignment_brief_of(store, object->uid, count_pod, &child);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = object->uid)
+        count_pod(&child, assignment);
     if (model_key_kind(key)->standalone) {
         uint32_t active = adopted_pod_state(tally->control, store, object) == ADOPTED_POD_ACTIVE;
         *pods = (struct pod_counts){.active = active,
@@ -446,7 +433,8 @@ static void count_child(void *context, const char *key)
         const struct store_object *parent = store_object(store, tally->key);
         const struct adoptee set = adoptee_of(tally->control, object);
         const uint32_t replicas = set.replicas;
-        owned_each(&tally->control->tasks, key, count_child, &child);
+        OWNED_FOREACH (owned, &tally->control->tasks, key)
+            count_child(&child, owned->child);
         if (parent != NULL &&
             adoptee_of(tally->control, parent).template_hash == set.template_hash) {
             sum->revision = set.revision;
@@ -469,21 +457,9 @@ static struct adopted count(const struct control *control, const struct control_
     struct tally tally = tally_of(control, view, spec, workload->key, workload->uid);
     if (!workload->adopts_none && !adopts_into_slots(workload) &&
         model_adopted_kind(model_kind_info(spec->kind)) != NULL)
-        owned_each(&control->tasks, workload->key, count_child, &tally);
+        OWNED_FOREACH (owned, &control->tasks, workload->key)
+            count_child(&tally, owned->child);
     return tally.adopted;
-}
-
-struct slots_in_use {
-    uint32_t count, last_ordinal;
-};
-
-/* Assignments are ordered by slot. A scale-down leaves gaps between the slots. */
-static bool note_slots_in_use(void *context, const struct store_assignment_brief *assignment)
-{
-    struct slots_in_use *in_use = context;
-    in_use->count += in_use->count == 0 || assignment->ordinal != in_use->last_ordinal;
-    in_use->last_ordinal = assignment->ordinal;
-    return true;
 }
 
 uint32_t adopted_limit_slots(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -491,7 +467,7 @@ uint32_t adopted_limit_slots(const struct reconcile_context *ctx, struct control
 {
     const struct model_workload *spec = workload->spec;
     const struct adopted adopted = count(ctx->control, ctx->view, workload, spec);
-    struct slots_in_use in_use = {.count = 0};
+    uint32_t used_count = 0, last_ordinal = 0;
     uint32_t surge, unavailable;
     workload->adopts_none =
         !adopted.any && each_slot_pod(ctx->control, ctx->view->store, workload, NULL, NULL) == 0;
@@ -500,10 +476,14 @@ uint32_t adopted_limit_slots(const struct reconcile_context *ctx, struct control
         return slots_count;
     /* Old replicas use up the surge, but never cause a running pod to stop. */
     model_strategy_resolve(&spec->strategy, spec->replicas, &surge, &unavailable);
-    store_each_assignment_brief_of(ctx->view->store, workload->uid, note_slots_in_use, &in_use);
+    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid) {
+        /* Assignments are ordered by slot. A scale-down leaves gaps between the slots. */
+        used_count += used_count == 0 || assignment->ordinal != last_ordinal;
+        last_ordinal = assignment->ordinal;
+    }
     uint32_t allowed =
         spec->strategy.recreate || spec->paused ? 0 : less(slots_count + surge, adopted.old);
-    allowed = allowed > in_use.count ? allowed : in_use.count;
+    allowed = allowed > used_count ? allowed : used_count;
     return allowed < slots_count ? allowed : slots_count;
 }
 

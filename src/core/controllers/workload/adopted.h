@@ -41,11 +41,12 @@ void adopted_show(const struct control *control, const struct control_view *view
 
 /* An adopted Pod's `object_generation` in a slot. It is older than any version of the workload. */
 #define ADOPTED_GENERATION 0
+typedef void (*slot_pod_visit)(void *context, const struct store_assignment_brief *assignment);
 /* Visits the workload's assignments, and then those of the adopted Pods in its slots as if they
  * were its own. Their `template_hash` is the current one, or 0. `visit` must return true. */
 void adopted_each_in_slots(const struct control *control, const struct store *store,
-                           const struct control_workload *workload,
-                           store_assignment_brief_visit visit, void *context);
+                           const struct control_workload *workload, slot_pod_visit visit,
+                           void *context);
 /* Returns true if a new pod must wait because its name or node is taken: by a standalone Pod if
  * `workload` is a StatefulSet or DaemonSet, and by a StatefulSet's pod if it is a Pod. */
 bool adopted_blocks_slot(const struct reconcile_context *ctx,

@@ -126,13 +126,13 @@ static bool is_left_behind(const struct collection *collection, const struct pod
            member_of(collection->world, pod_info->node) == NULL;
 }
 
-static bool collect(void *context, const struct store_assignment_brief *assignment)
+static void collect(void *context, const struct store_assignment_brief *assignment)
 {
     struct collection *collection = context;
     struct workload_view *view = collection->view;
     struct pod_info pod_info = pod_info_of(assignment);
     if (is_left_behind(collection, &pod_info))
-        return true;
+        return;
     pod_info.must_leave = !pod_info_is_finished(&pod_info) &&
                           pod_must_leave_node(collection->world, collection->workload, view->spec,
                                               assignment->node, pod_info.pod_uid);
@@ -155,7 +155,6 @@ static bool collect(void *context, const struct store_assignment_brief *assignme
         MEM_GROW(view->slot_pods, collection->count, collection->capacity);
         view->slot_pods[collection->count++] = (struct listed_pod){slot, pod_info};
     }
-    return true;
 }
 
 void workload_view_init(const struct control *control, const struct control_view *view,

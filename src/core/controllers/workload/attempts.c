@@ -81,13 +81,12 @@ struct roll_call {
     wall_ms_t failed_wall_ms;
 };
 
-static bool note_attempt(void *context, const struct store_assignment_brief *brief)
+static void note_attempt(struct control_run *run, const struct store_assignment_brief *brief)
 {
     const uint32_t attempt = brief->attempt;
     /* A pod joins an attempt only after the one before it is over. */
     const uint32_t ended = (uint32_t)max_u64(brief->ended_attempt, attempt > 0 ? attempt - 1 : 0);
-    advance_attempts(context, brief->state != WIRE_ASSIGNMENT_STATE_INTENT ? attempt : 0, ended);
-    return true;
+    advance_attempts(run, brief->state != WIRE_ASSIGNMENT_STATE_INTENT ? attempt : 0, ended);
 }
 
 /* Returns when the pod's first container failed, or UINT64_MAX if that is unknown. */
@@ -117,12 +116,11 @@ static void note_failed_rank(struct roll_call *call, const struct store_assignme
     memcpy(call->failed_uid, brief->pod_uid, sizeof(call->failed_uid));
 }
 
-static bool note_rank(void *context, const struct store_assignment_brief *brief)
+static void note_rank(struct roll_call *call, const struct store_assignment_brief *brief)
 {
-    struct roll_call *call = context;
     struct control_run *run = call->workload->run;
     if (brief->ordinal >= call->workload->slots_count)
-        return true;
+        return;
     struct rank *rank = &call->ranks[brief->ordinal];
     const uint32_t begun = run->progress.gang.begun;
     const uint32_t attempt = brief->attempt;
@@ -145,7 +143,6 @@ static bool note_rank(void *context, const struct store_assignment_brief *brief)
         call->has_running = call->has_running || !is_waiting;
         call->has_stopping |= is_member && is_stopping && !run->slots[brief->ordinal].succeeded;
     }
-    return true;
 }
 
 /* ---- The end of an attempt */
@@ -237,11 +234,15 @@ void attempts_refresh(const struct control_view *view, const struct control_work
     MEM_AUTO struct rank *ranks = MEM_NEW_ARRAY(struct rank, workload->slots_count + 1);
     struct roll_call call = {
         .view = view, .workload = workload, .ranks = ranks, .first_wall_ms = UINT64_MAX};
-    store_each_assignment_brief_of(view->store, workload->uid, note_attempt, run);
-    store_each_stale_assignment_brief_of(view->store, workload->uid, note_attempt, run);
-    store_each_assignment_brief_of(view->store, workload->uid, note_rank, &call);
+    STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid)
+        note_attempt(run, brief);
+    STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid, .is_stale = true)
+        note_attempt(run, brief);
+    STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid)
+        note_rank(&call, brief);
     call.is_stale = true;
-    store_each_stale_assignment_brief_of(view->store, workload->uid, note_rank, &call);
+    STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid, .is_stale = true)
+        note_rank(&call, brief);
     watch_ranks(&call, gang);
     watch_reservations(&call, gang);
     gang_note_round(gang, workload->spec, call.first_wall_ms, view->now);

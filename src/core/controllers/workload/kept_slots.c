@@ -112,43 +112,22 @@ static bool is_active(enum wire_assignment_state state)
     return state != WIRE_ASSIGNMENT_STATE_STOPPING && state != WIRE_ASSIGNMENT_STATE_FAILED;
 }
 
-struct surplus_search {
-    const struct slot_set *set;
-    bool found;
-};
-
-static bool find_surplus(void *context, const struct store_assignment_brief *assignment)
-{
-    struct surplus_search *search = context;
-    search->found = is_active(assignment->state) && !slot_set_has(search->set, assignment->ordinal);
-    return !search->found;
-}
-
-struct adopted_search {
-    const struct reconcile_context *ctx;
-    const struct control_workload *workload;
-    json_t *keys;
-};
-
-static void note_adopted_pod(void *context, const char *key)
-{
-    const struct adopted_search *search = context;
-    const struct store *store = search->ctx->view->store;
-    const struct store_object *pod = adopted_object(
-        search->ctx->control, store, search->workload->key, search->workload->uid, key);
-    if (pod != NULL && model_key_kind(key)->standalone &&
-        adopted_pod_state(search->ctx->control, store, pod) == ADOPTED_POD_ACTIVE)
-        (void)json_array_append_new(search->keys, json_string(key));
-}
-
 /* Returns a new array with the keys of the adopted Pods that count as replicas. */
 static json_t *adopted_pods_of(const struct reconcile_context *ctx,
                                const struct control_workload *workload)
 {
-    struct adopted_search search = {ctx, workload, json_array()};
-    if (!workload->adopts_none && !workload->spec->terminating)
-        owned_each(&ctx->control->tasks, workload->key, note_adopted_pod, &search);
-    return search.keys;
+    const struct store *store = ctx->view->store;
+    json_t *keys = json_array();
+    if (workload->adopts_none || workload->spec->terminating)
+        return keys;
+    OWNED_FOREACH (owned, &ctx->control->tasks, workload->key) {
+        const struct store_object *pod =
+            adopted_object(ctx->control, store, workload->key, workload->uid, owned->child);
+        if (pod != NULL && model_key_kind(pod->key)->standalone &&
+            adopted_pod_state(ctx->control, store, pod) == ADOPTED_POD_ACTIVE)
+            (void)json_array_append_new(keys, json_string(pod->key));
+    }
+    return keys;
 }
 
 struct slot_set *kept_slots_update(const struct reconcile_context *ctx,
@@ -160,14 +139,15 @@ struct slot_set *kept_slots_update(const struct reconcile_context *ctx,
     const size_t adopted_count = json_array_size(adopted);
     const bool keeps_any = count > 0 || (adopted_count > 0 && workload->spec->replicas > 0);
     struct slot_set *set = MEM_NEW(struct slot_set);
-    struct surplus_search surplus = {.set = set};
+    bool has_surplus = false;
     const struct wire_version version = count_version(view->store, workload);
     const uint64_t recorded_hlc = read_kept(view->store, workload, set);
     const bool count_differs = recorded_hlc != 0 && set->count != count;
     slot_set_trim(set, count);
     slot_set_fill(set, count);
     if (keeps_any && recorded_hlc != version.hlc)
-        store_each_assignment_brief_of(view->store, workload->uid, find_surplus, &surplus);
+        STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = workload->uid)
+            has_surplus |= is_active(assignment->state) && !slot_set_has(set, assignment->ordinal);
     if (!scaling->needs_choice || scaling->hlc != version.hlc || !view->may_heal)
         scaling->since_boot_ms = view->now.boot_ms;
     scaling->count = count;
@@ -176,7 +156,7 @@ struct slot_set *kept_slots_update(const struct reconcile_context *ctx,
     scaling->chooser = recorded_hlc <= version.hlc ? version.node : 0;
     scaling->needs_choice =
         !workload->spec->terminating &&
-        (count_differs || surplus.found || adopted_count > workload->spec->replicas);
+        (count_differs || has_surplus || adopted_count > workload->spec->replicas);
     scaling->waits = scaling->needs_choice && keeps_any &&
                      view->now.boot_ms < scaling->since_boot_ms + UNRECORDED_MS;
     if (!scaling->waits || count > scaling->kept_count)
@@ -267,12 +247,11 @@ static int64_t pod_cost_of(const struct ranking *ranking, const struct wire_assi
 
 /* A slot with several pods, as during a rollout, ranks as its best one. Times count in whole
  * seconds, as in a Pod's status. */
-static bool rank_pod(void *context, const struct wire_assignment *pod)
+static void rank_pod(const struct ranking *ranking, const struct wire_assignment *pod)
 {
-    const struct ranking *ranking = context;
     const struct control_workload *workload = ranking->workload;
     if (!is_active(pod->state) || (ranking->adopted == NULL && pod->slot.ordinal >= ranking->count))
-        return true;
+        return;
     struct ranked_slot *slot =
         ranking->adopted != NULL ? ranking->adopted : &ranking->slots[pod->slot.ordinal];
     struct ranked_slot ranked = {
@@ -292,15 +271,13 @@ static bool rank_pod(void *context, const struct wire_assignment *pod)
     ranked.merits[MERIT_AGE] = -(int64_t)(pod->created_wall_ms / 1000);
     if (compare_merits(&ranked, slot) < 0)
         *slot = ranked;
-    return true;
 }
 
-bool note_slots_end(void *context, const struct store_assignment_brief *assignment)
+void note_slots_end(void *context, const struct store_assignment_brief *assignment)
 {
     uint32_t *end = context;
     if (assignment->ordinal >= *end && assignment->ordinal < SLOTS_MAX)
         *end = assignment->ordinal + 1;
-    return true;
 }
 
 /* Only better pods count as neighbors. A large decrement then has the result of as many single
@@ -322,7 +299,8 @@ static void rank_adopted(struct ranking *ranking, const json_t *keys, bool is_ke
         ranking->adopted = &ranking->slots[ranking->count + i];
         *ranking->adopted = (struct ranked_slot){
             .ordinal = i, .adopted_key = key, .merits[MERIT_IS_KEPT] = is_kept};
-        store_each_assignment_of(store, store_object(store, key)->uid, rank_pod, ranking);
+        STORE_ASSIGNMENTS_FOREACH (pod, store, .workload_uid = store_object(store, key)->uid)
+            rank_pod(ranking, pod);
         ranking->adopted->merits[MERIT_HAS_POD] = true;
     }
 }
@@ -342,13 +320,15 @@ struct slot_set *kept_slots_choose(const struct reconcile_context *ctx,
         .template_cost = object != NULL ? template_cost_of(object->body) : 0,
         .count = count > set->end ? count : set->end,
     };
-    store_each_assignment_brief_of(store, workload->uid, note_slots_end, &ranking.count);
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload->uid)
+        note_slots_end(&ranking.count, assignment);
     const size_t ranked_count = ranking.count + json_array_size(adopted);
     const size_t kept_count = min_u64(count + json_array_size(adopted), workload->spec->replicas);
     struct ranked_slot *slots = ranking.slots = MEM_NEW_ARRAY(struct ranked_slot, ranked_count + 1);
     for (uint32_t i = 0; i < ranking.count; i++)
         slots[i] = (struct ranked_slot){.ordinal = i, .merits[MERIT_IS_KEPT] = set->has[i]};
-    store_each_assignment_of(store, workload->uid, rank_pod, &ranking);
+    STORE_ASSIGNMENTS_FOREACH (pod, store, .workload_uid = workload->uid)
+        rank_pod(&ranking, pod);
     rank_adopted(&ranking, adopted, is_recorded);
     sort_slots(slots, ranked_count);
     slot_set_trim(set, 0);

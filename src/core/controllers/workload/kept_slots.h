@@ -17,7 +17,7 @@ struct slot_set {
 /* Returns the first `count` slots, at most SLOTS_MAX. Free the result with `mem_free`. */
 struct slot_set *slot_set_first(uint32_t count);
 /* An assignment visitor that raises the uint32_t at `context` to the end of the slots in use. */
-bool note_slots_end(void *context, const struct store_assignment_brief *assignment);
+void note_slots_end(void *context, const struct store_assignment_brief *assignment);
 /* Makes `set` the workload's slots. */
 void workload_take_slots(struct control_workload *workload, const struct slot_set *set);
 

@@ -5,6 +5,7 @@
  * An assignment records how many nodes died in a row, each soon after starting a pod of the
  * workload. If its own node dies soon, too, the next assignment records one more. Simultaneous
  * deaths count once, and a single death causes no pause. A new template resets the count. */
+#include "base/backoff.h"
 #include "control_internal.h"
 
 /* A node's death is blamed on a pod only if the pod is younger than this. */
@@ -22,10 +23,7 @@
 
 static uint64_t pause_ms(uint32_t deaths_count)
 {
-    uint64_t ms = deaths_count < 2 ? 0 : PAUSE_MS;
-    for (uint32_t i = 2; i < deaths_count && ms < PAUSE_MS_MAX; i++)
-        ms *= 2;
-    return ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
+    return deaths_count < 2 ? 0 : backoff_ms(deaths_count - 1, PAUSE_MS, PAUSE_MS_MAX);
 }
 
 static uint32_t pause_ms_max(const struct control_view *view,
@@ -71,27 +69,17 @@ boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t no
     return workload->deaths.noted_boot_ms + ms;
 }
 
-struct search {
-    const struct control_workload *workload;
-    wall_ms_t now_wall_ms;
-    uint32_t count;
-};
-
-static bool note_dead(void *context, const struct store_assignment_brief *assignment)
-{
-    struct search *search = context;
-    bool soon = search->now_wall_ms < assignment->created_wall_ms + SOON_MS;
-    if (soon && assignment->template_hash == search->workload->template_hash &&
-        assignment->node_deaths >= search->count)
-        search->count = assignment->node_deaths + 1;
-    return true;
-}
-
 void deaths_note(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct search search = {.workload = workload, .now_wall_ms = ctx->view->now.wall_ms};
-    store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_dead, &search);
-    raise(ctx->view, workload, search.count);
+    uint32_t count = 0;
+    STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
+                          .is_stale = true) {
+        bool soon = ctx->view->now.wall_ms < assignment->created_wall_ms + SOON_MS;
+        if (soon && assignment->template_hash == workload->template_hash &&
+            assignment->node_deaths >= count)
+            count = assignment->node_deaths + 1;
+    }
+    raise(ctx->view, workload, count);
 }
 
 bool deaths_note_own(const struct reconcile_context *ctx, struct control_workload *workload,

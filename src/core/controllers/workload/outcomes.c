@@ -130,37 +130,34 @@ static void note_failure(struct control_run *run, uint32_t ordinal, wall_ms_t cr
     run->progress.given_up |= action == MODEL_FAILURE_FAIL_JOB;
 }
 
-static bool note_assignment(void *context, const struct store_assignment_brief *brief)
+static void note_assignment(const struct merging *merging,
+                            const struct store_assignment_brief *brief)
 {
-    const struct merging *merging = context;
     if (brief->ordinal >= merging->run->slots_count)
-        return true;
+        return;
     struct slot_outcome *slot = &merging->run->slots[brief->ordinal];
     slot->succeeded = slot->succeeded || brief->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED;
     enum model_failure_action on_disruption = job_disruption_action(merging->spec);
     bool failed = brief->state == WIRE_ASSIGNMENT_STATE_FAILED;
     bool disruption_counts = on_disruption != MODEL_FAILURE_IGNORE && !slot->succeeded;
     if ((!failed && !disruption_counts) || brief->created_wall_ms <= slot->failed_wall_ms)
-        return true;
+        return;
     const struct wire_assignment *assignment =
         store_assignment(merging->store, brief->node, brief->pod_uid);
     if (assignment == NULL)
-        return true;
+        return;
     bool disrupted = is_disrupted(merging, assignment);
     if (disrupted ? disruption_counts : failed)
         note_failure(merging->run, brief->ordinal, brief->created_wall_ms, merging->now_boot_ms,
                      disrupted ? on_disruption : job_failure_action(merging->spec, assignment));
-    return true;
 }
 
-static bool count_restarts(void *context, const struct wire_assignment *assignment)
+static void count_restarts(struct control_run *run, const struct wire_assignment *assignment)
 {
-    struct control_run *run = context;
     bool ended = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
                  assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
     for (size_t i = 0; i < assignment->containers_count && !ended; i++)
         run->restarts += assignment->containers[i].restarts;
-    return true;
 }
 
 /* As in Kubernetes, an index that a resize removes runs again if it is added back. */
@@ -190,13 +187,16 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
         attempts_refresh(view, workload);
         return;
     }
-    store_each_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
+    STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid)
+        note_assignment(&merging, brief);
     /* A pod that runs only once waits for its node instead (pods/run_once.h). */
     merging.node_is_dead = view->may_heal && !workload->once.applies;
-    store_each_stale_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
+    STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid, .is_stale = true)
+        note_assignment(&merging, brief);
     forget_removed_indexes(workload);
     if (workload->spec->restart_policy == MODEL_RESTART_ON_FAILURE)
-        store_each_assignment_of(view->store, workload->uid, count_restarts, workload->run);
+        STORE_ASSIGNMENTS_FOREACH (assignment, view->store, .workload_uid = workload->uid)
+            count_restarts(workload->run, assignment);
 }
 
 struct slot_outcome run_outcome(const struct control_workload *workload, uint32_t ordinal)
