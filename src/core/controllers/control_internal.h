@@ -14,6 +14,7 @@
 #include "controllers/control.h"
 #include "kinds/controller.h"
 #include "model/decode/workload.h"
+#include "model/kube/shoal.h"
 #include "model/pod/scheduling.h"
 #include "placement/eligibility.h"
 #include "placement/health.h"

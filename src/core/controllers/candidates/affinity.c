@@ -164,8 +164,8 @@ static void add_foreign_rules(const struct control_view *view, struct affinity *
     const struct pod_traits *pod = &affinity->pod;
     struct census census = {view, affinity, .rule = NULL};
     /* `affinity_may_select` knows only the labels of profiles and of the current template. */
-    const bool is_known = pod->profile != NULL ||
-                          (pod->spec == pod->workload->spec && affinity->labels_memory == NULL);
+    const bool is_known =
+        pod->profile != NULL || (pod->spec == pod->workload->spec && affinity->mutated == NULL);
     TAILQ_FOREACH (census.workload, &affinity->control->with_rules, with_rules) {
         affinity->cost_bytes += COMPARISON_BYTES * (1 + census.workload->profiles.count);
         if (!is_known || affinity_may_select(view, census.workload, pod->workload, true))
@@ -211,7 +211,7 @@ void affinity_fini(struct affinity *affinity)
 {
     for (size_t i = 0; i < affinity->count; i++)
         affinity_rule_fini(&affinity->rules[i]);
-    model_labels_free(affinity->labels_memory);
+    kube_free(affinity->mutated);
     mem_free(affinity->rules);
     mem_free(affinity->excluded);
     mem_free(affinity->planned);
@@ -226,8 +226,8 @@ static void take_slot_labels(const struct control_view *view, uint32_t ordinal,
 {
     struct pod_traits *pod = &affinity->pod;
     struct admission_record record;
-    model_labels_free(affinity->labels_memory);
-    affinity->labels_memory = NULL;
+    kube_free(affinity->mutated);
+    affinity->mutated = NULL;
     *pod = affinity_new_pod(pod->workload, pod->spec, ordinal);
     if (!admission_is_required(pod->workload) ||
         !admission_find_fresh(affinity->control, view->store, pod->workload, ordinal,
@@ -236,8 +236,9 @@ static void take_slot_labels(const struct control_view *view, uint32_t ordinal,
         return;
     const struct bytes template = model_admitted_template(record.workload);
     affinity->cost_bytes += template.size_bytes;
+    affinity->mutated = KUBE_DECODE(partial_object, template);
     pod->admitted = pod->labels =
-        (struct model_pod_labels){.pairs = model_labels_decode(template, &affinity->labels_memory)};
+        (struct model_pod_labels){.pairs = affinity->mutated->metadata->labels};
 }
 
 /* Counts again for the rules whose matches depend on the labels of the pod. */

@@ -6,6 +6,7 @@
 
 #include "controllers/control.h"
 #include "kinds/controller.h"
+#include "model/kube/shoal.h"
 #include "placement/topology.h"
 #include "templates/profiles.h"
 
@@ -33,7 +34,8 @@ struct affinity_rule {
 struct affinity {
     const struct control *control;
     struct pod_traits pod;
-    void *labels_memory;         /* Owns the labels of `pod`, if they come from a PodAdmission. */
+    const struct kube_partial_object
+        *mutated;                /* Owns the labels of `pod`, if they come from a PodAdmission. */
     bool reads_slot;             /* A rule tells the pod from the others of its template. */
     struct affinity_rule *rules; /* The pod's own come first. */
     size_t count, capacity;

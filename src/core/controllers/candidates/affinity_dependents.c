@@ -28,7 +28,8 @@ static bool selects_namespace(const struct rule_scope *scope, struct bytes name)
             ? store_object(scope->view->store, model_key_format(&namespace_key, key))
             : NULL;
     if (object != NULL)
-        return model_selector_matches_object(scope->rule->namespace_selector, object->body);
+        return model_selector_matches(scope->rule->namespace_selector,
+                                      &KUBE_METADATA(object)->labels);
     /* Without a Namespace object, match only the label that every namespace has. */
     const struct model_pair own = {"kubernetes.io/metadata.name", text};
     return model_selector_matches(scope->rule->namespace_selector,

@@ -150,6 +150,13 @@ struct workload_view {
     struct pod_counts pods; /* Includes the adopted pods. */
     struct adopted adopted;
     struct run_progress progress;
+    /* What the current revision records. Set only for a controller's `status`. */
+    struct {
+        bool is_recorded, is_complete;
+        long revision;
+        const char *failure; /* NULL unless it has failed or was rolled back. */
+        wall_ms_t wall_ms;   /* Both of these write the revision. */
+    } rollout;
     struct instant now;
     uint64_t occupancy; /* Changes when a pod is assigned, starts terminating, or disappears. */
     /* When the next pod reaches minReadySeconds, or BOOT_MS_NEVER. */

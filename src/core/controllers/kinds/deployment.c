@@ -69,7 +69,9 @@ static void add_paused(const struct workload_view *workload, json_t *status)
 
 static void add_progressing(const struct workload_view *workload, json_t *status)
 {
-    bool complete = rollout_complete(workload);
+    /* Scaling and lost pods do not reopen a rollout. */
+    bool complete = rollout_complete(workload) || (workload->rollout.is_complete &&
+                                                   workload->pods.active == workload->pods.updated);
     json_t *condition = status_condition(
         status, "Progressing", true, complete ? "NewReplicaSetAvailable" : "ReplicaSetUpdated",
         complete ? "all pods run the current template" : "pods are being started or replaced",
@@ -94,10 +96,18 @@ static void status(const struct workload_view *workload, json_t *status)
                                   json_integer((json_int_t)(expected - pods->available)));
     if (pods->completed > 0)
         (void)json_object_set_new(status, "completedReplicas", json_integer(completed));
-    if (workload->adopted.revision != 0) /* See `rollout_status`. */
-        (void)json_object_set_new(status, "revision", json_integer(workload->adopted.revision));
+    /* The API turns this field into the revision annotation. */
+    if (workload->rollout.is_recorded || workload->adopted.revision != 0)
+        (void)json_object_set_new(status, "revision",
+                                  json_integer(workload->rollout.is_recorded
+                                                   ? workload->rollout.revision
+                                                   : workload->adopted.revision));
     add_available(workload, status);
-    if (workload->spec->paused)
+    if (workload->rollout.failure != NULL)
+        field_set_time(status_condition(status, "Progressing", false, "ProgressDeadlineExceeded",
+                                        workload->rollout.failure, workload->rollout.wall_ms),
+                       "lastUpdateTime", workload->rollout.wall_ms);
+    else if (workload->spec->paused)
         add_paused(workload, status);
     else
         add_progressing(workload, status);

@@ -41,10 +41,8 @@ static void keys_fini(struct keys *keys)
 
 static void set_replicas(const struct object_writer *writer, struct bytes body, uint32_t replicas)
 {
-    json_t *document = model_body_parse(body);
-    (void)json_object_set_new(json_object_get(document, "spec"), "replicas",
-                              json_integer(replicas));
-    object_change(writer, document);
+    object_change(writer, object_patched(body, json_pack("{s:{s:I}}", "spec", "replicas",
+                                                         (json_int_t)replicas)));
 }
 
 /* ---- Adopting and releasing */
@@ -135,7 +133,7 @@ static void scale_sets_down(const struct pass *pass, const char *key, const stru
             adopted_object(pass->view->control, pass->view->store, key, pass->uid, owned->items[i]);
         if (set == NULL)
             continue;
-        uint32_t *left = adopted_is_current(pass->view->store, key, set->body) ? &wanted : &needed;
+        uint32_t *left = adopted_is_current(pass->view->store, key, set) ? &wanted : &needed;
         uint32_t replicas = (uint32_t)model_replicas_of(set->body);
         if (replicas > *left)
             set_replicas(pass->writer, set->body, *left);
@@ -230,7 +228,7 @@ static uint32_t replicas_of(const struct object_view *view, const char *key)
         if (pod == NULL ||
             adopted_pod_state(view->control, view->store, pod) == ADOPTED_POD_FINISHED)
             continue;
-        json_auto_t *spec = slice_parse(slice_member(pod->body, "spec"));
+        json_auto_t *spec = slice_parse(KUBE_OF(pod_parts, pod)->spec->json);
         (void)json_object_del(spec, "nodeName");
         count += json_equal(spec, admitted) != 0;
     }
@@ -253,7 +251,7 @@ static void revive_revisions(const struct object_view *view, const struct object
         if (object == NULL || !model_is_revision(object->key, object->body) ||
             !model_kind_is_workload(model_key_kind(object->key)))
             continue;
-        bool fills = spec->replicas > total && adopted_is_current(view->store, key, object->body);
+        bool fills = spec->replicas > total && adopted_is_current(view->store, key, object);
         set_replicas(writer, object->body,
                      replicas_of(view, object->key) + (fills ? spec->replicas - total : 0));
     }

@@ -8,6 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/json_text.h"
+#include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "control_internal.h"
 #include "model/custom/object.h"
@@ -39,11 +40,9 @@ bool custom_objects_next_prefix(const struct store *store, const char *namespace
     return false;
 }
 
-/* Is cheap for a large definition, because its metadata comes before its schemas. */
 static bool is_terminating(const struct store_object *object)
 {
-    return slice_member(slice_from_member(object->body, "metadata"), "deletionTimestamp")
-               .size_bytes > 0;
+    return KUBE_METADATA(object)->deletion_timestamp_wall_ms != 0;
 }
 
 bool custom_objects_affected(const struct store *store, const char *key,
@@ -119,14 +118,13 @@ static enum fate fate_of(const struct store *store, const struct store_object *o
 
 static void delete_object(const struct object_view *view, const struct object_writer *writer)
 {
-    const struct bytes finalizers =
-        slice_member(slice_from_member(view->object->body, "metadata"), "finalizers");
+    const struct model_strings finalizers = KUBE_METADATA(view->object)->finalizers;
     const enum fate fate = fate_of(view->store, view->object);
-    json_auto_t *first = slice_parse(slice_item(finalizers, 0));
+    MEM_AUTO char *first = finalizers.count > 0 ? mem_strdup(finalizers.items[0]) : NULL;
     if (fate == FATE_DELETED && !is_terminating(view->object))
         object_delete(writer, view->object->key);
-    else if (fate == FATE_RELEASED && json_is_string(first))
-        object_release(writer, json_text(first));
+    else if (fate == FATE_RELEASED && first != NULL)
+        object_release(writer, first);
 }
 
 /* ---- Definitions */

@@ -13,6 +13,7 @@
 
 #include "controllers/control.h"
 #include "kinds/controller.h"
+#include "model/kube/shoal.h"
 #include "store/objects.h"
 
 /* `struct object_view` is the object being reconciled. It is valid until the first write. */
@@ -38,9 +39,14 @@ struct object_writer;
  * `document`. Skips the write if nothing changed, or if `never_again` is set and the object was
  * deleted. */
 void object_write(const struct object_writer *writer, json_t *document, bool never_again);
+/* Like `object_write`, for a canonical body that already has the owner reference. */
+void object_write_body(const struct object_writer *writer, const char *key, struct bytes body);
 /* Writes an object without an owner, unless one with its name exists. The UID derives from the name
  * and the Namespace alone, unless another object has that UID. */
 void object_write_once(const struct object_writer *writer, json_t *document);
+/* Returns stored JSON as a document, with a JSON merge patch applied. Takes ownership of `patch`.
+ */
+json_t *object_patched(struct bytes body, json_t *patch);
 /* Derives the UID of a dependent. It is the same on all nodes, and changes with `follows_hlc`, the
  * key's last deletion. */
 void object_derive_uid(const uint8_t owner_uid[static 16], const char *key, uint64_t follows_hlc,

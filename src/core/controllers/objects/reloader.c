@@ -23,11 +23,9 @@
 static bool concerns(const struct object_view *view)
 {
     const struct model_kind_info *kind = model_key_kind(view->object->key);
-    char text[sizeof("true")];
     return kind != NULL && kind->has_rollouts &&
-           slice_text(slice_annotation(view->object->body, RESTART_ANNOTATION), text,
-                      sizeof(text)) &&
-           strcmp(text, "true") == 0;
+           strcmp(model_pairs_text(&KUBE_METADATA(view->object)->annotations, RESTART_ANNOTATION),
+                  "true") == 0;
 }
 
 static struct wire_version last_change_of(const struct store_object *config)
@@ -63,23 +61,15 @@ static struct wire_version newest_config(const struct object_view *view)
 /* Returns the HLC time of the change that last restarted the workload, or of its creation. */
 static uint64_t restarted_hlc(const struct store_object *workload)
 {
-    struct bytes template = workload->body;
-    char text[sizeof("18446744073709551615")];
+    const char *text =
+        model_pairs_get(&KUBE_OF(workload_parts, workload)->spec->template->metadata->annotations,
+                        CHANGED_ANNOTATION);
     uint64_t hlc = 0;
-    for (const char *const *key = model_key_kind(workload->key)->pod_keys; *key != NULL; key++)
-        template = slice_member(template, *key);
-    if (!slice_text(slice_annotation(template, CHANGED_ANNOTATION), text, sizeof(text)))
+    if (text == NULL || strlen(text) > strlen("18446744073709551615"))
         return hlc_from_wall_ms(workload->created_wall_ms);
     for (const char *digit = text; *digit >= '0' && *digit <= '9'; digit++)
         hlc = hlc * 10 + (uint64_t)(*digit - '0');
     return hlc;
-}
-
-static json_t *ensure_member(json_t *object, const char *name)
-{
-    if (json_object_get(object, name) == NULL)
-        (void)json_object_set_new(object, name, json_object());
-    return json_object_get(object, name);
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
@@ -89,12 +79,10 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (change.node != view->control->config.node || change.hlc <= restarted_hlc(workload) ||
         hlc_wall_ms(workload->version.hlc) > hlc_wall_ms(change.hlc) + RACE_MS)
         return BOOT_MS_NEVER;
-    json_t *root = model_body_parse(workload->body);
-    json_t *template = root;
-    for (const char *const *key = model_key_kind(workload->key)->pod_keys; *key != NULL; key++)
-        template = json_object_get(template, *key);
-    (void)json_object_set_new(ensure_member(ensure_member(template, "metadata"), "annotations"),
-                              CHANGED_ANNOTATION, json_sprintf("%" PRIu64, change.hlc));
+    json_t *root =
+        object_patched(workload->body, json_pack("{s:{s:{s:{s:{s:o}}}}}", "spec", "template",
+                                                 "metadata", "annotations", CHANGED_ANNOTATION,
+                                                 json_sprintf("%" PRIu64, change.hlc)));
     object_report(writer, "restarting the pods: a ConfigMap or Secret that they use has changed");
     object_change(writer, root);
     return BOOT_MS_NEVER;

@@ -1,6 +1,7 @@
 #include "pods/crashes.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -45,7 +46,7 @@ static const char *crash_reason(const struct wire_container_status *container)
     return bytes_equal_string(container->last_reason, "Error") ? "Error" : NULL;
 }
 
-json_t *crashes_find(const struct wire_assignment *before, const struct wire_assignment *after)
+struct crash crashes_find(const struct wire_assignment *before, const struct wire_assignment *after)
 {
     for (size_t i = 0; i < after->containers_count; i++) {
         const struct wire_container_status *now = &after->containers[i];
@@ -58,32 +59,32 @@ json_t *crashes_find(const struct wire_assignment *before, const struct wire_ass
                                         now->finished_wall_ms > then->started_wall_ms
                                     ? now->finished_wall_ms - then->started_wall_ms
                                     : 0;
-        if (reason != NULL && (run_ms >= STARTED_RUN_MS || strcmp(reason, "OOMKilled") == 0))
-            return json_pack(
-                "{s:s%, s:s%, s:s, s:I, s:o, s:b}", "pod", after->pod_name.data,
-                after->pod_name.size_bytes, "container", now->name.data, now->name.size_bytes,
-                "reason", reason, "exitCode", (json_int_t)now->last_exit_code, "template",
-                json_sprintf("%016" PRIx64, after->template_hash), "isLong", run_ms >= LONG_RUN_MS);
+        if (reason == NULL || (run_ms < STARTED_RUN_MS && strcmp(reason, "OOMKilled") != 0))
+            continue;
+        struct crash crash = {
+            .reason = reason, .exit_code = now->last_exit_code, .is_long = run_ms >= LONG_RUN_MS};
+        (void)snprintf(crash.pod, sizeof(crash.pod), "%.*s", (int)after->pod_name.size_bytes,
+                       after->pod_name.data);
+        (void)snprintf(crash.container, sizeof(crash.container), "%.*s", (int)now->name.size_bytes,
+                       now->name.data);
+        (void)snprintf(crash.template, sizeof(crash.template), "%016" PRIx64, after->template_hash);
+        return crash;
     }
-    return NULL;
+    return (struct crash){.reason = NULL};
 }
 
-static uint64_t series_value(const json_t *series, const char *name)
+/* Returns the record after a crash. `series` is unset for the first one. */
+static json_t *extend_series(const struct kube_failure_record *series, const struct crash *crash,
+                             wall_ms_t now_wall_ms)
 {
-    return (uint64_t)field_number(series, name, 0);
-}
-
-/* Returns the record after a crash. `series` is NULL for the first one. */
-static json_t *extend_series(const json_t *series, json_t *crash, wall_ms_t now_wall_ms)
-{
-    const bool is_oom = strcmp(field_text(crash, "reason"), "OOMKilled") == 0;
-    const uint64_t count = series_value(series, "count") + 1;
-    const uint64_t long_count = series_value(series, "longCount") + field_true(crash, "isLong");
-    const uint64_t oom_count = series_value(series, "oomCount") + is_oom;
-    const uint64_t gap_ms = series != NULL ? now_wall_ms - series_value(series, "last") : 0;
-    const uint64_t longest_ms = max_u64(gap_ms, series_value(series, "longestGap"));
-    const uint64_t second_ms = max_u64(min_u64(gap_ms, series_value(series, "longestGap")),
-                                       series_value(series, "secondGap"));
+    const bool is_oom = strcmp(crash->reason, "OOMKilled") == 0;
+    const uint64_t count = series->count + 1;
+    const uint64_t long_count = series->long_count + crash->is_long;
+    const uint64_t oom_count = series->oom_count + is_oom;
+    const uint64_t gap_ms = series->is_set ? now_wall_ms - series->last_wall_ms : 0;
+    const uint64_t longest_ms = max_u64(gap_ms, series->longest_gap_ms);
+    const uint64_t second_ms =
+        max_u64(min_u64(gap_ms, series->longest_gap_ms), series->second_gap_ms);
     const bool repeats_oom = is_oom && oom_count >= OOM_KILLS_REPEATED;
     /* Three crashes need two long gaps to be a slow series. Otherwise one crash yesterday would
      * prolong a brief problem today for days. */
@@ -91,42 +92,41 @@ static json_t *extend_series(const json_t *series, json_t *crash, wall_ms_t now_
         min_u64(max_u64(2 * (repeats_oom ? longest_ms : second_ms), CRASH_QUIET_MS_MIN),
                 MODEL_CRASH_MEMORY_MS);
     wall_ms_t until_wall_ms = repeats_oom || count >= CRASHES_REPEATED ? now_wall_ms + quiet_ms : 0;
-    const bool continues = series_value(series, "until") > now_wall_ms &&
-                           json_equal(field_at(series, "template"), field_at(crash, "template"));
+    const bool continues =
+        series->until_wall_ms > now_wall_ms && strcmp(series->template, crash->template) == 0;
     if (continues)
-        until_wall_ms = max_u64(until_wall_ms, series_value(series, "until"));
-    json_t *record =
-        json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b}", "count", (json_int_t)count,
-                  "longCount", (json_int_t)long_count, "oomCount", (json_int_t)oom_count,
-                  "longestGap", (json_int_t)longest_ms, "secondGap", (json_int_t)second_ms, "last",
-                  (json_int_t)now_wall_ms, "until", (json_int_t)until_wall_ms, "loops",
-                  !repeats_oom && long_count < CRASHES_REPEATED &&
-                      (!continues || field_true(series, "loops")));
-    (void)json_object_update(record, crash);
-    (void)json_object_del(record, "isLong");
-    return record;
+        until_wall_ms = max_u64(until_wall_ms, series->until_wall_ms);
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:s, s:s, s:s, s:I, s:s}", "count",
+                     (json_int_t)count, "longCount", (json_int_t)long_count, "oomCount",
+                     (json_int_t)oom_count, "longestGap", (json_int_t)longest_ms, "secondGap",
+                     (json_int_t)second_ms, "last", (json_int_t)now_wall_ms, "until",
+                     (json_int_t)until_wall_ms, "loops",
+                     !repeats_oom && long_count < CRASHES_REPEATED && (!continues || series->loops),
+                     "pod", crash->pod, "container", crash->container, "reason", crash->reason,
+                     "exitCode", (json_int_t)crash->exit_code, "template", crash->template);
 }
 
 void crashes_record(const struct reconcile_context *ctx, const struct control_workload *workload,
-                    json_t *crash)
+                    const struct crash *crash)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const wall_ms_t now_wall_ms = ctx->view->now.wall_ms;
     const struct store_object *owner = store_object_by_uid(ctx->view->store, workload->uid);
     /* A Job counts its own failures. */
-    if (crash == NULL || owner == NULL || workload->controller->runs_to_completion)
+    if (crash->reason == NULL || owner == NULL || workload->controller->runs_to_completion)
         return;
     const struct store_object *stored =
         store_object(ctx->view->store, model_failure_key(owner->key, workload->uid, key));
-    json_auto_t *series = stored != NULL ? model_body_parse(stored->body) : NULL;
-    const wall_ms_t last_wall_ms = series_value(series, "last");
-    const bool is_reported = series_value(series, "until") > now_wall_ms &&
-                             json_equal(field_at(series, "template"), field_at(crash, "template"));
+    const struct kube_failure_record *series = KUBE_OF(failure_record, stored);
+    const wall_ms_t last_wall_ms = series->last_wall_ms;
+    const bool is_reported =
+        series->until_wall_ms > now_wall_ms && strcmp(series->template, crash->template) == 0;
     const bool is_new = now_wall_ms > last_wall_ms + MODEL_CRASH_MEMORY_MS ||
                         hlc_is_future(last_wall_ms, now_wall_ms);
     if (is_new ||
         now_wall_ms >= last_wall_ms + (is_reported ? REPORTED_CRASH_SPACING_MS : CRASH_SPACING_MS))
         object_create_owned(
             ctx, owner,
-            model_failure_document(key, extend_series(is_new ? NULL : series, crash, now_wall_ms)));
+            model_failure_document(key, extend_series(is_new ? &kube_failure_record_unset : series,
+                                                      crash, now_wall_ms)));
 }

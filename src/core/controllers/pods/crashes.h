@@ -5,11 +5,18 @@
 
 #include "control_internal.h"
 
-/* Returns a new reference that describes a crash between two assignments of one pod, or NULL if
- * none counts. `before` may be NULL. */
-json_t *crashes_find(const struct wire_assignment *before, const struct wire_assignment *after);
-/* Adds that crash, which may be NULL, to the workload's record. */
+struct crash {
+    char pod[MODEL_NAME_CHARS_MAX + 1], container[MODEL_NAME_CHARS_MAX + 1], template[17];
+    const char *reason; /* NULL if no crash counts. */
+    int64_t exit_code;
+    bool is_long;
+};
+
+/* Describes a crash between two assignments of one pod. `before` may be NULL. */
+struct crash crashes_find(const struct wire_assignment *before,
+                          const struct wire_assignment *after);
+/* Adds that crash to the workload's record. */
 void crashes_record(const struct reconcile_context *ctx, const struct control_workload *workload,
-                    json_t *crash);
+                    const struct crash *crash);
 
 #endif

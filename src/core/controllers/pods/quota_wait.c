@@ -216,7 +216,10 @@ static void check_quota(struct start_check *check, const struct store_object *st
     usage.wanted = grown != NULL ? grown : own;
     usage.used = json_copy(usage.wanted);
     each_counted_pod(check, add_pod, &usage);
-    JSON_OBJECT_FOREACH (resource, hard, field_at(usage.quota, "spec.hard")) {
+    const struct kube_resource_quota *quota = KUBE_OF(resource_quota, stored);
+    KUBE_FOREACH (limit, quota->spec->hard) {
+        const char *resource = limit.key;
+        json_auto_t *hard = json_string(limit.value);
         if (check->message.size_bytes == 0 &&
             amount_of(usage.wanted, resource) > (grown != NULL ? amount_of(own, resource) : 0) &&
             amount_of(usage.uncounted, resource) > 0 &&
@@ -224,7 +227,7 @@ static void check_quota(struct start_check *check, const struct store_object *st
             buf_printf(
                 &check->message,
                 "waiting for terminating or outdated pods to free %.63s in ResourceQuota %.63s",
-                resource, field_text(usage.quota, "metadata.name"));
+                resource, quota->metadata->name);
     }
     json_decref(usage.quota);
     json_decref(usage.templates);

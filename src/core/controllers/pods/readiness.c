@@ -25,25 +25,20 @@ static bool are_gates_open(const struct reconcile_context *ctx, const struct con
     const struct control_workload *workload = pod->workload;
     const struct model_kind_info *kind = model_key_kind(workload->key);
     bool is_standalone = kind != NULL && kind->standalone;
-    struct bytes template =
-        is_standalone ? body : slice_member(slice_from_member(body, "spec"), "template");
-    json_auto_t *gates =
-        slice_parse(slice_member(slice_from_member(template, "spec"), "readinessGates"));
+    KUBE_LOCAL(workload_parts, parts, body);
+    KUBE_LOCAL(pod_parts, own, is_standalone ? body : (struct bytes){.data = NULL});
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *stored = NULL;
-    if (gates != NULL &&
-        model_status_key_of(workload->key, is_standalone ? workload->uid : pod->uid, key))
-        stored = store_object(ctx->view->store, key);
-    json_auto_t *conditions =
-        stored != NULL
-            ? slice_parse(slice_member(slice_from_member(stored->body, "status"), "conditions"))
-            : NULL;
-    bool are_open = true;
-    for (size_t i = 0; i < json_array_size(gates) && are_open; i++) {
-        const char *type = field_text(json_array_get(gates, i), "conditionType");
-        are_open = strcmp(field_text(field_find(conditions, "type", type), "status"), "True") == 0;
+    KUBE_FOREACH (gate, (is_standalone ? own : parts->spec->template)->spec->readiness_gates) {
+        if (!model_status_key_of(workload->key, is_standalone ? workload->uid : pod->uid, key))
+            return false;
+        const struct kube_pod_status *status =
+            KUBE_OF(pod, store_object(ctx->view->store, key))->status;
+        const struct kube_pod_condition *condition =
+            KUBE_FIND(status->conditions, type, gate->condition_type);
+        if (condition == NULL || strcmp(condition->status, "True") != 0)
+            return false;
     }
-    return are_open;
+    return true;
 }
 
 void readiness_apply(const struct reconcile_context *ctx, struct control_pod *pod,

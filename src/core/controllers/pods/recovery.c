@@ -156,9 +156,9 @@ void control_adopt(struct control *control, const struct control_view *view,
     adopted.ended_attempt = (last != NULL ? last : assignment)->ended_attempt;
     adopted.ended_by_failure = (last != NULL ? last : assignment)->ended_by_failure;
     pod_apply_status(&ctx, pod, &adopted, status);
-    json_auto_t *crash = crashes_find(last, &adopted);
+    const struct crash crash = crashes_find(last, &adopted);
     pod_publish(&ctx, &adopted, NULL, 0);
-    crashes_record(&ctx, pod->workload, crash);
+    crashes_record(&ctx, pod->workload, &crash);
     if (is_finished(&adopted))
         pod_finish(&ctx, pod, &adopted);
     else if (last != NULL && last->state == WIRE_ASSIGNMENT_STATE_STOPPING &&

@@ -73,9 +73,9 @@ void control_pod_status(struct control *control, const struct control_view *view
     lease_stops_observe(control, &assignment);
     const bool has_new_phase = assignment.phase != now->phase;
     bool has_new_images = has_images(&assignment) && !has_images(now);
-    json_auto_t *crash = crashes_find(now, &assignment);
+    const struct crash crash = crashes_find(now, &assignment);
     pod_publish(&ctx, &assignment, NULL, 0);
-    crashes_record(&ctx, pod->workload, crash);
+    crashes_record(&ctx, pod->workload, &crash);
     if (has_new_phase)
         phase_record(&ctx, pod->workload->controller->standalone ? pod->workload->uid : pod->uid,
                      pod->uid);

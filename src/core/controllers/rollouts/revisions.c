@@ -14,8 +14,11 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
 #include "model/object/annotation.h"
+#include "model/object/owner.h"
 #include "model/object/revision.h"
+#include "model/validation/canonical.h"
 #include "objects/object_controller.h"
+#include "state/owner_index.h"
 #include "status/revision_status.h"
 
 /* Caps revisionHistoryLimit, because the store's size is limited. */
@@ -42,9 +45,8 @@ struct revisions {
     size_t count;
 };
 
-static void note_revision(void *context, const char *key)
+static void note_revision(struct revisions *revisions, const char *key)
 {
-    struct revisions *revisions = context;
     const struct store_object *object = store_object(revisions->store, key);
     if (model_key_kind(key) != revisions->workload->revisions || object == NULL ||
         !revision_is_of(revisions->owner_uid, object) || revisions->count == REVISIONS_MAX)
@@ -53,7 +55,7 @@ static void note_revision(void *context, const char *key)
     if (model_replicas_of(object->body) > 0)
         revision.replicas = (uint32_t)model_replicas_of(object->body);
     (void)snprintf(revision.key, sizeof(revision.key), "%s", key);
-    revision_copy_hash(revisions->workload, object->body, revision.hash);
+    revision_copy_hash(revisions->workload, object, revision.hash);
     size_t at = revisions->count++;
     for (; at > 0 && revisions->items[at - 1].number < revision.number; at--)
         revisions->items[at] = revisions->items[at - 1];
@@ -68,17 +70,16 @@ struct images_search {
     struct buf text; /* The image list of the oldest pod that reports all its images. */
 };
 
-static bool note_images(void *context, const struct wire_assignment *assignment)
+static void note_images(struct images_search *search, const struct wire_assignment *assignment)
 {
-    struct images_search *search = context;
     if (assignment->template_hash != search->template_hash || assignment->containers_count == 0 ||
         /* A webhook or a client may have chosen other images. */
         assignment->mutation != 0 || assignment->images_hash != 0 ||
         (search->text.size_bytes > 0 && assignment->created_wall_ms >= search->created_wall_ms))
-        return true;
+        return;
     for (size_t i = 0; i < assignment->containers_count; i++)
         if (assignment->containers[i].image_id.size_bytes == 0)
-            return true;
+            return;
     buf_clear(&search->text);
     for (size_t i = 0; i < assignment->containers_count; i++) {
         const struct wire_container_status *container = &assignment->containers[i];
@@ -87,7 +88,6 @@ static bool note_images(void *context, const struct wire_assignment *assignment)
                    (const char *)container->image_id.data);
     }
     search->created_wall_ms = assignment->created_wall_ms;
-    return true;
 }
 
 /* Returns a new reference to an annotation of the revision with this hash, or NULL. */
@@ -97,8 +97,8 @@ static json_t *annotation_of(const struct revisions *revisions, const char *hash
     for (size_t i = 0; i < revisions->count && found == NULL; i++) {
         if (strcmp(revisions->items[i].hash, hash) != 0)
             continue;
-        struct bytes body = store_object(revisions->store, revisions->items[i].key)->body;
-        found = slice_parse(slice_annotation(body, name));
+        const struct store_object *object = store_object(revisions->store, revisions->items[i].key);
+        found = json_string(model_pairs_get(&KUBE_METADATA(object)->annotations, name));
     }
     return found;
 }
@@ -112,7 +112,8 @@ static json_t *images_of(const struct revisions *revisions, const struct model_w
     if (images != NULL)
         return images;
     struct images_search search = {.template_hash = spec->template_hash};
-    store_each_assignment_of(revisions->store, revisions->owner_uid, note_images, &search);
+    STORE_ASSIGNMENTS_FOREACH (assignment, revisions->store, .workload_uid = revisions->owner_uid)
+        note_images(&search, assignment);
     images = search.text.size_bytes > 0 ? json_string(buf_text(&search.text)) : NULL;
     buf_fini(&search.text);
     return images;
@@ -121,87 +122,93 @@ static json_t *images_of(const struct revisions *revisions, const struct model_w
 /* ---- The revision object */
 
 struct subject {
-    const struct model_kind_info *kind;
-    json_t *workload;
+    const struct store_object *workload;
+    const struct model_kind_info *kind; /* Of the revision. */
+    struct model_key owner, key;
     const char *hash;
     long number;
+    uint32_t replicas;
 };
 
-static json_t *with_hash(const struct subject *subject, const json_t *labels)
+/* Stands for the pod spec in a document. The spec can be large, and is copied as text. */
+#define SPEC_PLACEHOLDER "\"spec\":false"
+
+static json_t *pairs_json(struct model_pairs pairs)
 {
-    json_t *copy = labels != NULL ? json_deep_copy(labels) : json_object();
-    (void)json_object_set_new(copy, subject->kind->revisions->revision_label,
-                              json_string(subject->hash));
-    return copy;
+    json_t *json = json_object();
+    KUBE_FOREACH (pair, pairs)
+        (void)json_object_set_new(json, pair.key, json_string(pair.value));
+    return json;
 }
 
-/* Builds a revision's annotations. They include the workload's, which clients restore on
- * rollback. */
+static json_t *with_hash(const struct subject *subject, struct bytes text, const char *map)
+{
+    return object_patched(
+        text, json_pack("{s:{s:s}}", map, subject->kind->revision_label, subject->hash));
+}
+
+/* Builds a revision's annotations. They include the workload's, which clients restore on rollback.
+ * Takes ownership of `images` and `rollout`. */
 static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
 {
     static const char *const own[] = {MODEL_ANNOTATION_APPLIED, MODEL_ANNOTATION_UNDONE,
                                       /* These two can reach the workload through a rollback. */
                                       MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
-    json_t *annotations = json_deep_copy(field_at(subject->workload, "metadata.annotations"));
-    if (annotations == NULL)
-        annotations = json_object();
+    json_t *annotations = pairs_json(KUBE_METADATA(subject->workload)->annotations);
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
         (void)json_object_del(annotations, own[i]);
     if (images != NULL)
         (void)json_object_set_new(annotations, MODEL_ANNOTATION_IMAGES, images);
     if (rollout != NULL)
         (void)json_object_set_new(annotations, MODEL_ANNOTATION_ROLLOUT, rollout);
+    if (model_kind_is_workload(subject->kind))
+        (void)json_object_set_new(annotations, MODEL_ANNOTATION_REVISION,
+                                  json_sprintf("%ld", subject->number));
     return annotations;
 }
 
-/* Fills in a ReplicaSet, which selects its pods by an additional hash label. */
-static void fill_replica_set(const struct subject *subject, json_t *document)
+/* A ReplicaSet selects its pods by an additional hash label. The `data` of a ControllerRevision is
+ * a patch that restores the template. */
+static json_t *contents_of(const struct subject *subject,
+                           const struct kube_workload_parts_spec *spec)
 {
-    const json_t *spec = json_object_get(subject->workload, "spec");
-    json_t *template = json_deep_copy(json_object_get(spec, "template"));
-    json_t *selector = json_deep_copy(json_object_get(spec, "selector"));
-    json_t *metadata = json_object_get(template, "metadata");
-    char number[24];
-    (void)snprintf(number, sizeof(number), "%ld", subject->number);
-    (void)json_object_set_new(field_at(document, "metadata.annotations"), MODEL_ANNOTATION_REVISION,
-                              json_string(number));
-    (void)json_object_set_new(metadata, "labels",
-                              with_hash(subject, json_object_get(metadata, "labels")));
-    (void)json_object_set_new(selector, "matchLabels",
-                              with_hash(subject, json_object_get(selector, "matchLabels")));
-    (void)json_object_set_new(
-        document, "spec",
-        json_pack("{s:I, s:o, s:o}", "minReadySeconds",
-                  json_integer_value(json_object_get(spec, "minReadySeconds")), "selector",
-                  selector, "template", template));
+    const struct bytes metadata = spec->template->metadata->json;
+    if (!model_kind_is_workload(subject->kind))
+        return json_pack("{s:I, s:{s:{s:{s:s, s:o*, s:b}}}}", "revision",
+                         (json_int_t)subject->number, "data", "spec", "template", "$patch",
+                         "replace", "metadata", slice_parse(metadata), "spec", false);
+    return json_pack("{s:{s:I, s:o*, s:o, s:{s:o*, s:b}}}", "spec", "minReadySeconds",
+                     (json_int_t)spec->min_ready_seconds, "replicas",
+                     subject->replicas > 0 ? json_integer(subject->replicas) : NULL, "selector",
+                     with_hash(subject, spec->selector, "matchLabels"), "template", "metadata",
+                     metadata.size_bytes > 0 ? with_hash(subject, metadata, "labels") : NULL,
+                     "spec", false);
 }
 
-/* Fills in a ControllerRevision, whose `data` is a patch that restores the template. */
-static void fill_controller_revision(const struct subject *subject, json_t *document)
+/* Takes ownership of `annotations`. */
+static void write_revision(const struct object_writer *writer, const struct subject *subject,
+                           json_t *annotations)
 {
-    json_t *template = json_deep_copy(field_at(subject->workload, "spec.template"));
-    (void)json_object_set_new(template, "$patch", json_string("replace"));
-    (void)json_object_set_new(document, "data",
-                              json_pack("{s:{s:o}}", "spec", "template", template));
-    (void)json_object_set_new(document, "revision", json_integer(subject->number));
-}
-
-/* Builds a revision object. Takes ownership of `images` and `rollout`. */
-static json_t *document_of(const struct subject *subject, const char *name, json_t *images,
-                           json_t *rollout)
-{
-    const json_t *labels = field_at(subject->workload, "spec.template.metadata.labels");
-    const struct model_kind_info *kind = subject->kind->revisions;
-    json_t *document =
-        json_pack("{s:s, s:s, s:{s:s, s:o, s:o, s:O}}", "apiVersion", kind->api_version, "kind",
-                  kind->name, "metadata", "name", name, "labels", with_hash(subject, labels),
-                  "annotations", annotations_of(subject, images, rollout), "namespace",
-                  field_at(subject->workload, "metadata.namespace"));
-    if (model_kind_is_workload(kind))
-        fill_replica_set(subject, document);
-    else
-        fill_controller_revision(subject, document);
-    return document;
+    const struct kube_workload_parts_spec *spec = KUBE_OF(workload_parts, subject->workload)->spec;
+    json_t *labels = pairs_json(spec->template->metadata->labels);
+    (void)json_object_set_new(labels, subject->kind->revision_label, json_string(subject->hash));
+    json_auto_t *document = json_pack(
+        "{s:s, s:s, s:{s:s, s:s, s:o, s:o, s:[o]}}", "apiVersion", subject->kind->api_version,
+        "kind", subject->kind->name, "metadata", "name", subject->key.name, "namespace",
+        subject->key.namespace_name, "labels", labels, "annotations", annotations,
+        "ownerReferences", model_owner_reference(&subject->owner, subject->workload->uid));
+    json_auto_t *contents = contents_of(subject, spec);
+    if (json_object_update(document, contents) < 0)
+        return;
+    size_t size_bytes = 0;
+    MEM_AUTO char *text = model_dump_generated(document, &size_bytes);
+    const char *place = strstr(text, SPEC_PLACEHOLDER);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    buf_auto_t body = BUF_INIT;
+    buf_append(&body, text, (size_t)(place - text) + strlen("\"spec\":"));
+    buf_append_bytes(&body, spec->template->spec->json);
+    buf_append_text(&body, place + strlen(SPEC_PLACEHOLDER));
+    object_write_body(writer, model_key_format(&subject->key, key), bytes_of_buf(&body));
 }
 
 /* ---- The controller */
@@ -212,19 +219,13 @@ static bool concerns(const struct object_view *view)
     return kind != NULL && kind->revisions != NULL;
 }
 
-struct use {
-    const struct model_kind_info *workload;
-    const char *hash;
-    bool found;
-};
-
-static bool find_use(void *context, const struct store_assignment_brief *assignment)
+static bool revision_has_pods(const struct revisions *revisions, const char *hash)
 {
-    struct use *use = context;
-    char hash[MODEL_REVISION_HASH_BYTES];
-    use->found =
-        strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) == 0;
-    return !use->found;
+    char text[MODEL_REVISION_HASH_BYTES];
+    STORE_BRIEFS_FOREACH (pod, revisions->store, .workload_uid = revisions->owner_uid)
+        if (strcmp(model_revision_hash(revisions->workload, pod->template_hash, text), hash) == 0)
+            return true;
+    return false;
 }
 
 /* Deletes old revisions beyond `limit` unless pods still run them. Returns false if any had to be
@@ -235,33 +236,32 @@ static bool trim(const struct object_writer *writer, const struct revisions *rev
     uint32_t kept_count = 0;
     bool all_done = true;
     for (size_t i = 0; i < revisions->count; i++) {
-        struct use use = {.workload = revisions->workload, .hash = revisions->items[i].hash};
-        if (strcmp(use.hash, current_hash) == 0 || kept_count++ < limit)
+        const struct revision *revision = &revisions->items[i];
+        if (strcmp(revision->hash, current_hash) == 0 || kept_count++ < limit)
             continue;
-        store_each_assignment_brief_of(revisions->store, revisions->owner_uid, find_use, &use);
-        use.found = use.found || revisions->items[i].replicas > 0;
-        if (!use.found)
-            object_delete(writer, revisions->items[i].key);
-        all_done = all_done && !use.found;
+        if (revision->replicas > 0 || revision_has_pods(revisions, revision->hash))
+            all_done = false;
+        else
+            object_delete(writer, revision->key);
     }
     return all_done;
 }
 
-static struct bytes pod_spec_of(struct bytes workload)
+static struct bytes pod_spec_of(const struct store_object *workload)
 {
-    return slice_member(slice_from_member(slice_from_member(workload, "spec"), "template"), "spec");
+    return KUBE_OF(workload_parts, workload)->spec->template->spec->json;
 }
 
 /* Returns the replicas that the revision `name` keeps if it is an adopted ReplicaSet. Users can
  * give a ReplicaSet any name and owner, and its replicas were admitted only for its own pod spec.
  */
-static uint32_t replicas_to_keep(const struct revisions *revisions, struct bytes workload,
-                                 const char *name)
+static uint32_t replicas_to_keep(const struct revisions *revisions,
+                                 const struct store_object *workload, const char *name)
 {
     for (size_t i = 0; i < revisions->count; i++) {
         const struct revision *revision = &revisions->items[i];
         if (revision->replicas > 0 && strcmp(strrchr(revision->key, '/') + 1, name) == 0 &&
-            slice_equal(pod_spec_of(store_object(revisions->store, revision->key)->body),
+            slice_equal(pod_spec_of(store_object(revisions->store, revision->key)),
                         pod_spec_of(workload)))
             return revision->replicas;
     }
@@ -273,16 +273,16 @@ static uint32_t replicas_to_keep(const struct revisions *revisions, struct bytes
 static bool record_adopted(const struct object_view *view, const struct object_writer *writer,
                            const struct revisions *revisions, const char *hash)
 {
-    struct use use = {.workload = revisions->workload, .hash = hash};
-    store_each_assignment_brief_of(view->store, revisions->owner_uid, find_use, &use);
-    for (size_t i = 0; i < revisions->count && !use.found; i++) {
+    if (revision_has_pods(revisions, hash))
+        return false;
+    for (size_t i = 0; i < revisions->count; i++) {
         const struct revision *revision = &revisions->items[i];
-        const struct bytes body = store_object(view->store, revision->key)->body;
-        if (model_replicas_of(body) < 0 ||
-            !adopted_is_current(view->store, view->object->key, body))
+        const struct store_object *object = store_object(view->store, revision->key);
+        if (model_replicas_of(object->body) < 0 ||
+            !adopted_is_current(view->store, view->object->key, object))
             continue;
         if (i > 0 || revision->number == 0) {
-            json_t *set = model_body_parse(body);
+            json_t *set = model_body_parse(object->body);
             model_annotate(set, MODEL_ANNOTATION_REVISION,
                            json_sprintf("%ld", revisions->items[0].number + 1));
             object_change(writer, set);
@@ -298,22 +298,16 @@ static void record(const struct object_view *view, const struct object_writer *w
 {
     long newest = revisions->count > 0 ? revisions->items[0].number : 0;
     bool is_newest = revisions->count > 0 && strcmp(revisions->items[0].hash, hash) == 0;
-    struct subject subject = {.kind = revisions->workload,
-                              .workload = model_body_parse(view->object->body),
-                              .hash = hash,
+    struct subject subject = {view->object, revisions->workload->revisions, .hash = hash,
                               .number = is_newest ? newest : newest + 1};
-    buf_auto_t name = BUF_INIT;
-    model_revision_name(subject.kind, spec->name, spec->template_hash, &name);
+    if (!model_key_parse(view->object->key, &subject.owner) ||
+        !model_revision_key(&subject.owner, spec->template_hash, &subject.key))
+        return;
+    subject.replicas = replicas_to_keep(revisions, view->object, subject.key.name);
     /* After a rollback, the revision's old rollout result no longer applies. */
     json_t *rollout = is_newest ? annotation_of(revisions, hash, MODEL_ANNOTATION_ROLLOUT) : NULL;
     json_t *images = images_of(revisions, spec, hash);
-    json_t *document = document_of(&subject, buf_text(&name), images, rollout);
-    uint32_t replicas = replicas_to_keep(revisions, view->object->body, buf_text(&name));
-    if (replicas > 0)
-        (void)json_object_set_new(json_object_get(document, "spec"), "replicas",
-                                  json_integer(replicas));
-    object_write(writer, document, false);
-    json_decref(subject.workload);
+    write_revision(writer, &subject, annotations_of(&subject, images, rollout));
 }
 
 /* Returns how long to wait for a change of the workload that this node may have missed, or 0. A
@@ -327,9 +321,9 @@ static uint64_t wait_for_change_ms(const struct object_view *view,
         return 0;
     const struct store_object *newest = store_object(view->store, revisions->items[0].key);
     /* An automatic rollback marks the revision as failed after it has changed the workload. */
-    json_auto_t *rollout = slice_parse(slice_annotation(newest->body, MODEL_ANNOTATION_ROLLOUT));
-    if (newest->version.hlc < view->object->version.hlc ||
-        strcmp(json_text(rollout), ROLLOUT_FAILED) == 0 ||
+    const char *rollout =
+        model_pairs_text(&KUBE_METADATA(newest)->annotations, MODEL_ANNOTATION_ROLLOUT);
+    if (newest->version.hlc < view->object->version.hlc || strcmp(rollout, ROLLOUT_FAILED) == 0 ||
         !model_is_revision(newest->key, newest->body))
         return 0;
     wall_ms_t due_wall_ms =
@@ -339,32 +333,29 @@ static uint64_t wait_for_change_ms(const struct object_view *view,
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
-    struct error error = ERROR_INIT;
-    struct model_workload spec;
+    const struct model_workload *spec = MODEL_WORKLOAD_OF(view->object);
     char hash[MODEL_REVISION_HASH_BYTES];
     uint8_t uid[16];
-    if (model_workload_decode(view->object->body, &spec, &error) < 0)
+    if (spec == NULL)
         return BOOT_MS_NEVER;
     MEM_AUTO struct revisions *revisions = MEM_NEW(struct revisions);
     /* Copy the UID, because the object is valid only until the first write. */
     memcpy(uid, view->object->uid, sizeof(uid));
     revisions->store = view->store;
-    revisions->workload = model_kind_info(spec.kind);
+    revisions->workload = model_kind_info(spec->kind);
     revisions->owner_uid = uid;
-    object_each_owned(writer, note_revision, revisions);
-    (void)model_revision_hash(revisions->workload, spec.template_hash, hash);
+    OWNED_FOREACH (owned, &view->control->tasks, view->object->key)
+        note_revision(revisions, owned->child);
+    (void)model_revision_hash(revisions->workload, spec->template_hash, hash);
     const uint64_t wait_ms = wait_for_change_ms(view, revisions, hash);
-    if (wait_ms > 0) {
-        model_workload_fini(&spec);
+    if (wait_ms > 0)
         return view->now.boot_ms + wait_ms;
-    }
-    if (revision_find(view->store, view->object, spec.template_hash) != NULL ||
+    const uint32_t limit = spec->revision_history_limit;
+    if (revision_find(view->store, view->object, spec->template_hash) != NULL ||
         !record_adopted(view, writer, revisions, hash))
-        record(view, writer, &spec, revisions, hash);
-    uint32_t limit = spec.revision_history_limit;
+        record(view, writer, spec, revisions, hash);
     bool done =
         trim(writer, revisions, hash, limit < REVISIONS_KEPT_MAX ? limit : REVISIONS_KEPT_MAX);
-    model_workload_fini(&spec);
     return done ? BOOT_MS_NEVER : view->now.boot_ms + TRIM_AGAIN_MS;
 }
 

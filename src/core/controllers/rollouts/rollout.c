@@ -18,13 +18,12 @@
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
+#include "state/owner_index.h"
 #include "status/revision_status.h"
 
-static const char *annotation(const json_t *object, const char *name)
+static const char *annotation(const struct store_object *object, const char *name)
 {
-    const char *text =
-        json_string_value(json_object_get(field_at(object, "metadata.annotations"), name));
-    return text != NULL ? text : "";
+    return model_pairs_text(&KUBE_METADATA(object)->annotations, name);
 }
 
 /* Returns the later of two times: when the Deployment was written, and when a pod of its current
@@ -46,29 +45,26 @@ static wall_ms_t progressed_wall_ms(const struct object_view *view)
 
 /* ---- Automatic rollback */
 
-struct search {
-    const struct store *store;
-    const uint8_t *owner_uid;
-    long newest;
-    json_t *revision; /* The newest complete revision. */
-};
-
-static void find_complete(void *context, const char *key)
+/* Returns the newest complete revision, or NULL. */
+static const struct store_object *find_complete(const struct object_view *view)
 {
-    struct search *search = context;
-    const struct store_object *object = store_object(search->store, key);
-    /* Users can annotate an adopted ReplicaSet, whose template the Deployment never had. */
-    if (object == NULL || model_key_kind(key) != &model_kind_replicaset ||
-        !revision_is_of(search->owner_uid, object) || !model_is_revision(key, object->body))
-        return;
-    json_auto_t *revision = model_body_parse(object->body);
-    long number = model_revision_of(revision);
-    if (number > search->newest &&
-        strcmp(annotation(revision, MODEL_ANNOTATION_ROLLOUT), ROLLOUT_COMPLETE) == 0) {
-        json_decref(search->revision);
-        search->revision = json_incref(revision);
-        search->newest = number;
+    const struct store_object *found = NULL;
+    long newest = 0;
+    OWNED_FOREACH (owned, &view->control->tasks, view->object->key) {
+        const struct store_object *object = store_object(view->store, owned->child);
+        /* Users can annotate an adopted ReplicaSet, whose template the Deployment never had. */
+        if (object == NULL || model_key_kind(object->key) != &model_kind_replicaset ||
+            !revision_is_of(view->object->uid, object) ||
+            !model_is_revision(object->key, object->body))
+            continue;
+        long number = model_revision_of_body(object->body);
+        if (number > newest &&
+            strcmp(annotation(object, MODEL_ANNOTATION_ROLLOUT), ROLLOUT_COMPLETE) == 0) {
+            found = object;
+            newest = number;
+        }
     }
+    return found;
 }
 
 static bool fits_quotas(const struct object_view *view, const json_t *deployment)
@@ -83,25 +79,23 @@ static bool fits_quotas(const struct object_view *view, const json_t *deployment
  * template's hash. Returns NULL if no rollback is requested or possible. */
 static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
 {
-    struct search search = {.store = view->store, .owner_uid = view->object->uid};
-    json_t *deployment = model_body_parse(view->object->body);
-    if (strcmp(annotation(deployment, MODEL_ANNOTATION_UNDO), "true") == 0)
-        object_each_owned(writer, find_complete, &search);
-    if (search.revision == NULL) {
-        json_decref(deployment);
+    const struct store_object *complete =
+        strcmp(annotation(view->object, MODEL_ANNOTATION_UNDO), "true") == 0 ? find_complete(view)
+                                                                             : NULL;
+    if (complete == NULL)
         return NULL;
-    }
+    json_t *deployment = model_body_parse(view->object->body);
+    json_t *spec = model_body_parse(KUBE_OF(workload_parts, view->object)->spec->json);
+    json_auto_t *revision = model_body_parse(complete->body);
     char mark[160];
-    const char *hash = json_string_value(json_object_get(
-        field_at(search.revision, "metadata.labels"), model_kind_replicaset.revision_label));
+    const char *hash =
+        model_pairs_text(&KUBE_METADATA(complete)->labels, model_kind_replicaset.revision_label);
     (void)snprintf(mark, sizeof(mark),
-                   "%s revision %ld made no progress for %u s; rolled back to %ld",
-                   hash != NULL ? hash : "", failed,
-                   view->workload->spec->progress_deadline_seconds, search.newest);
+                   "%s revision %ld made no progress for %u s; rolled back to %ld", hash, failed,
+                   view->workload->spec->progress_deadline_seconds, model_revision_of(revision));
     model_annotate(deployment, MODEL_ANNOTATION_UNDONE, json_string(mark));
-    (void)json_object_set_new(json_object_get(deployment, "spec"), "template",
-                              model_revision_template(search.revision));
-    json_decref(search.revision);
+    (void)json_object_set_new(spec, "template", model_revision_template(revision));
+    (void)json_object_set_new(deployment, "spec", spec);
     if (fits_quotas(view, deployment))
         return deployment;
     object_report(writer, "cannot roll back: the earlier template would exceed a ResourceQuota");
@@ -138,9 +132,9 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         revision_find(view->store, view->object, view->workload->spec->template_hash);
     if (object == NULL) /* The revision could not be written; that write is retried. */
         return BOOT_MS_NEVER;
-    char before[sizeof(ROLLOUT_COMPLETE)];
-    (void)slice_text(slice_annotation(object->body, MODEL_ANNOTATION_ROLLOUT), before,
-                     sizeof(before));
+    const char *before = annotation(object, MODEL_ANNOTATION_ROLLOUT);
+    if (strlen(before) > strlen(ROLLOUT_COMPLETE))
+        before = "";
     const char *result = result_of(view, before, &next_boot_ms);
     if (strcmp(result, before) != 0) {
         json_t *revision = model_body_parse(object->body);

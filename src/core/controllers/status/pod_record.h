@@ -17,7 +17,8 @@ struct pod_record {
     struct wire_assignment state; /* Zeroed, and so Pending, if there is no record. */
     const char *node_name;        /* "" if unknown. */
     /* What the fields above point to. */
-    json_t *json, *verdict;
+    const struct kube_pod_record *stored;
+    const struct kube_pod_end *verdict;
     struct buf encoded;
     struct wire_arena arena;
 };

@@ -38,18 +38,20 @@ static void take_hidden(const struct control_view *view, const struct control_wo
 static void take_verdict(const struct control_view *view, const struct control_workload *workload,
                          bool is_live, struct pod_record *record)
 {
-    json_t *verdict = record->verdict = json_object();
-    once_status(view, workload, verdict);
-    const bool is_lost = strcmp(field_text(verdict, "reason"), STORE_REASON_NODE_LOST) == 0;
-    const bool has_succeeded = strcmp(field_text(verdict, "phase"), "Succeeded") == 0;
-    if (!is_lost && ((is_live && !has_succeeded) || json_object_size(verdict) == 0 ||
+    json_auto_t *status = json_object();
+    once_status(view, workload, status);
+    const struct kube_pod_end *verdict = record->verdict =
+        kube_decode_tree(&kube_pod_end_layout, status);
+    const bool is_lost = strcmp(verdict->reason, STORE_REASON_NODE_LOST) == 0;
+    const bool has_succeeded = strcmp(verdict->phase, "Succeeded") == 0;
+    if (!is_lost && ((is_live && !has_succeeded) || json_object_size(status) == 0 ||
                      phase_is_final(record->state.phase)))
         return;
     record->state.phase = has_succeeded ? WIRE_POD_PHASE_SUCCEEDED : WIRE_POD_PHASE_FAILED;
     record->state.ready = false;
-    record->state.reason = bytes_of_string(field_text(verdict, "reason"));
-    record->state.message = bytes_of_string(field_text(verdict, "message"));
-    record->node_name = field_text(verdict, "nodeName");
+    record->state.reason = bytes_of_string(verdict->reason);
+    record->state.message = bytes_of_string(verdict->message);
+    record->node_name = verdict->node_name;
 }
 
 struct pod_record pod_record_resolve(const struct control *control, const struct control_view *view,

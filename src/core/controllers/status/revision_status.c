@@ -1,4 +1,5 @@
 /* The status of a revision, and what a rollout adds to the status of its workload. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/ascii.h"
@@ -10,12 +11,13 @@
 #include "status/pending_counts.h"
 #include "status/revision_status.h"
 
-void revision_copy_hash(const struct model_kind_info *workload, struct bytes revision,
+void revision_copy_hash(const struct model_kind_info *workload, const struct store_object *revision,
                         char hash[static MODEL_REVISION_HASH_BYTES])
 {
-    struct bytes labels = slice_member(slice_from_member(revision, "metadata"), "labels");
-    (void)slice_text(slice_member(labels, workload->revisions->revision_label), hash,
-                     MODEL_REVISION_HASH_BYTES);
+    const char *label =
+        model_pairs_text(&KUBE_METADATA(revision)->labels, workload->revisions->revision_label);
+    if (snprintf(hash, MODEL_REVISION_HASH_BYTES, "%s", label) >= MODEL_REVISION_HASH_BYTES)
+        hash[0] = '\0';
 }
 
 struct revision_use {
@@ -71,12 +73,11 @@ bool revision_status(const struct control *control, const struct control_view *v
         return false;
     (void)model_owners_of(object->body, owners);
     const struct model_kind_info *workload = model_key_kind(owners[0].key);
-    json_auto_t *json =
-        slice_parse(slice_member(slice_from_member(object->body, "spec"), "minReadySeconds"));
     struct revision_use use = {.workload = workload,
                                .now_wall_ms = view->now.wall_ms,
-                               .min_ready_seconds = (uint32_t)json_integer_value(json)};
-    revision_copy_hash(workload, object->body, use.hash);
+                               .min_ready_seconds =
+                                   KUBE_OF(workload_parts, object)->spec->min_ready_seconds};
+    revision_copy_hash(workload, object, use.hash);
     STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = owners[0].uid)
         count_pod(&use, assignment);
     count_pending_pods(control, view, owners[0].uid, &use);
@@ -100,42 +101,26 @@ const struct store_object *revision_find(const struct store *store,
     return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
 }
 
-void rollout_status(const struct control_view *view, const struct control_workload *workload,
-                    json_t *status)
+void rollout_show(const struct control_view *view, const struct control_workload *workload,
+                  struct workload_view *ret_view)
 {
-    json_t *progressing = field_find(json_object_get(status, "conditions"), "type", "Progressing");
-    if (progressing == NULL)
-        return; /* This kind has no Progressing condition. */
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
     const struct store_object *now =
         object != NULL ? revision_find(view->store, object, workload->template_hash) : NULL;
     if (now == NULL)
         return;
-    /* The API turns this field into the revision annotation. */
-    (void)json_object_set_new(status, "revision", json_integer(model_revision_of_body(now->body)));
-    json_auto_t *undone = slice_parse(slice_annotation(object->body, MODEL_ANNOTATION_UNDONE));
-    json_auto_t *result = slice_parse(slice_annotation(now->body, MODEL_ANNOTATION_ROLLOUT));
+    const char *mark =
+        model_pairs_text(&KUBE_METADATA(object)->annotations, MODEL_ANNOTATION_UNDONE);
+    const char *result =
+        model_pairs_text(&KUBE_METADATA(now)->annotations, MODEL_ANNOTATION_ROLLOUT);
     char hash[MODEL_REVISION_HASH_BYTES];
-    const char *mark = json_text(undone);
-    const char *message = NULL;
     (void)model_revision_hash(&model_kind_deployment, workload->template_hash, hash);
+    ret_view->rollout.is_recorded = true;
+    ret_view->rollout.is_complete = strcmp(result, ROLLOUT_COMPLETE) == 0;
+    ret_view->rollout.revision = model_revision_of_body(now->body);
+    ret_view->rollout.wall_ms = hlc_wall_ms(now->version.hlc);
     if (string_has_prefix(mark, hash) && mark[strlen(hash)] == ' ')
-        message = mark + strlen(hash) + 1;
-    else if (strcmp(json_text(result), ROLLOUT_FAILED) == 0)
-        message = "no new pod became Ready within progressDeadlineSeconds";
-    if (message != NULL) {
-        (void)json_object_set_new(progressing, "status", json_string("False"));
-        (void)json_object_set_new(progressing, "reason", json_string("ProgressDeadlineExceeded"));
-        (void)json_object_set_new(progressing, "message", json_string(message));
-        /* Both a failure and a rollback write the revision. */
-        field_set_time(progressing, "lastTransitionTime", hlc_wall_ms(now->version.hlc));
-        field_set_time(progressing, "lastUpdateTime", hlc_wall_ms(now->version.hlc));
-    } else if (strcmp(json_text(result), ROLLOUT_COMPLETE) == 0 &&
-               strcmp(field_text(progressing, "status"), "True") == 0 &&
-               field_number(status, "replicas", 0) == field_number(status, "updatedReplicas", 0)) {
-        /* Scaling and lost pods do not reopen a rollout. */
-        (void)json_object_set_new(progressing, "reason", json_string("NewReplicaSetAvailable"));
-        (void)json_object_set_new(progressing, "message",
-                                  json_string("all pods run the current template"));
-    }
+        ret_view->rollout.failure = mark + strlen(hash) + 1;
+    else if (strcmp(result, ROLLOUT_FAILED) == 0)
+        ret_view->rollout.failure = "no new pod became Ready within progressDeadlineSeconds";
 }

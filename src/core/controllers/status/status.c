@@ -65,8 +65,8 @@ json_t *control_status(const struct control *control, const struct control_view 
     workload_view_init(control, view, workload, version.spec, &workload_view);
     add_pending(control, view, workload, &workload_view, status);
     pending_add_to_view(control, view->store, workload, &workload_view);
+    rollout_show(view, workload, &workload_view);
     workload->controller->status(&workload_view, status);
-    rollout_status(view, workload, status);
     admission_status(view->store, workload, status);
     workload_view_fini(&workload_view);
     version_fini(&version);

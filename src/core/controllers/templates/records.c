@@ -93,23 +93,20 @@ bool records_find(const struct store *store, const struct control_workload *work
                   struct record_name name, struct admission_record *ret_record)
 {
     const struct store_object *object = NULL;
-    char text[MODEL_UID_TEXT_BYTES];
     const struct key key = key_of(workload, name);
     STORE_OBJECTS_FOREACH (last, store, key.text)
         object = last;
     *ret_record = (struct admission_record){.mutation = 0};
     if (object == NULL || !parse_name(object->key, &ret_record->name))
         return false;
-    const struct bytes spec = slice_member(object->body, "spec");
-    if (slice_text(slice_member(spec, "mutation"), text, sizeof(text))) {
-        (void)model_node_id_parse(text, 16, &ret_record->mutation);
-        ret_record->workload = slice_member(object->body, "version");
-        ret_record->is_gated =
-            slice_equal(slice_member(spec, "result"), bytes_of_string("\"Gated\""));
+    const struct kube_pod_admission *stored = KUBE_OF(pod_admission, object);
+    if (stored->spec->has_mutation) {
+        (void)model_node_id_parse(stored->spec->mutation, 16, &ret_record->mutation);
+        ret_record->workload = stored->version;
+        ret_record->is_gated = strcmp(stored->spec->result, "Gated") == 0;
     }
-    (void)slice_text(slice_member(spec, "digest"), ret_record->digest, sizeof(ret_record->digest));
-    ret_record->has_pod = slice_text(slice_member(spec, "pod"), text, sizeof(text)) &&
-                          model_uid_parse(text, ret_record->pod_uid);
+    (void)snprintf(ret_record->digest, sizeof(ret_record->digest), "%s", stored->spec->digest);
+    ret_record->has_pod = model_uid_parse(stored->spec->pod, ret_record->pod_uid);
     return true;
 }
 
@@ -219,9 +216,7 @@ const struct store_object *records_failure(const struct store *store,
 
 void records_failure_message(const struct store_object *failure, struct buf *message)
 {
-    json_auto_t *text =
-        slice_parse(slice_member(slice_from_member(failure->body, "spec"), "message"));
-    buf_append_text(message, json_text(text));
+    buf_append_text(message, KUBE_OF(pod_admission, failure)->spec->message);
 }
 
 void records_set_failure(const struct reconcile_context *ctx,

@@ -46,10 +46,16 @@ bool version_current(const struct control_view *view, const struct control_workl
     ret_version->spec = workload->spec;
     if (workload->spec != NULL)
         return true;
-    bool valid = version_decode(object->body, object->version.hlc, ret_version);
-    if (valid)
-        workload_apply_autoscaling(view->store, workload->key, &ret_version->decoded);
-    return valid;
+    /* Borrows from the shared value, as `body` does from the store. */
+    const struct model_workload *shared = MODEL_WORKLOAD_OF(object);
+    if (shared == NULL)
+        return false;
+    ret_version->generation = object->version.hlc;
+    ret_version->decoded = *shared;
+    ret_version->decoded.arena.chunks = NULL;
+    ret_version->spec = &ret_version->decoded;
+    workload_apply_autoscaling(view->store, workload->key, &ret_version->decoded);
+    return true;
 }
 
 /* Returns the current version if it is loaded and has this template. Other differences, such as

@@ -13,6 +13,7 @@
 #include "model/object/revision.h"
 #include "model/pod/mirror.h"
 #include "model/validation/canonical.h"
+#include "objects/object_controller.h"
 #include "state/owner_index.h"
 
 static uint32_t less(uint32_t count, uint32_t taken)
@@ -22,46 +23,45 @@ static uint32_t less(uint32_t count, uint32_t taken)
 
 /* ---- Reading objects */
 
-static struct bytes template_member(struct bytes body, const char *key)
+static const struct kube_pod_parts *stored_template(const struct store_object *object)
 {
-    return slice_member(slice_from_member(slice_from_member(body, "spec"), "template"), key);
+    return KUBE_OF(workload_parts, object)->spec->template;
 }
 
-static json_t *unhashed_metadata(struct bytes body)
+static json_t *unhashed_metadata(const struct store_object *object)
 {
-    json_t *metadata = slice_parse(template_member(body, "metadata"));
-    if (!json_is_object(metadata)) {
-        json_decref(metadata);
-        return json_object();
-    }
-    json_t *labels = json_object_get(metadata, "labels");
-    (void)json_object_del(labels, model_kind_replicaset.revision_label);
-    if (json_object_size(labels) == 0)
-        (void)json_object_del(metadata, "labels");
-    return metadata;
+    const struct kube_object_meta *metadata = stored_template(object)->metadata;
+    const char *label = model_kind_replicaset.revision_label;
+    const bool has_others =
+        metadata->labels.count > (model_pairs_get(&metadata->labels, label) != NULL);
+    return object_patched(metadata->json, has_others ? json_pack("{s:{s:n}}", "labels", label)
+                                                     : json_pack("{s:n}", "labels"));
 }
 
-bool adopted_is_current(const struct store *store, const char *parent_key, struct bytes set)
+bool adopted_is_current(const struct store *store, const char *parent_key,
+                        const struct store_object *set)
 {
     const struct store_object *parent = store_object(store, parent_key);
     if (parent == NULL ||
-        !slice_equal(template_member(parent->body, "spec"), template_member(set, "spec")))
+        !slice_equal(stored_template(parent)->spec->json, stored_template(set)->spec->json))
         return false;
-    json_auto_t *wanted = unhashed_metadata(parent->body), *given = unhashed_metadata(set);
+    json_auto_t *wanted = unhashed_metadata(parent), *given = unhashed_metadata(set);
     return json_equal(wanted, given);
 }
 
-static uint64_t hash_template(struct bytes body)
+static uint64_t hash_template(const struct store_object *object)
 {
-    const struct bytes spec = template_member(body, "spec");
-    json_auto_t *json = unhashed_metadata(body);
+    const struct bytes spec = stored_template(object)->spec->json;
+    json_auto_t *json = unhashed_metadata(object);
     size_t size_bytes = 0;
     MEM_AUTO char *text = model_dump_generated(json, &size_bytes);
     return hash64(spec.data, spec.size_bytes, hash64(text, size_bytes, 0));
 }
 
-static struct adoptee read_adoptee(const struct model_kind_info *kind, struct bytes body)
+static struct adoptee read_adoptee(const struct model_kind_info *kind,
+                                   const struct store_object *object)
 {
+    const struct bytes body = object->body;
     const struct model_kind_info *child_kind = model_adopted_kind(kind);
     struct model_owner controller;
     struct adoptee adoptee = {.is_adopted = model_controller_of(body, &controller) &&
@@ -70,7 +70,7 @@ static struct adoptee read_adoptee(const struct model_kind_info *kind, struct by
         memcpy(adoptee.controller_uid, controller.uid, sizeof(controller.uid));
     if (kind->standalone) {
         adoptee.is_adopted = adoptee.is_adopted && !model_pod_is_mirror(body);
-        adoptee.is_bound = slice_member(slice_from_member(body, "spec"), "nodeName").size_bytes > 0;
+        adoptee.is_bound = KUBE_OF(pod_parts, object)->spec->node_name[0] != '\0';
         return adoptee;
     }
     const int64_t replicas = adoptee.is_adopted ? model_replicas_of(body) : -1;
@@ -80,7 +80,7 @@ static struct adoptee read_adoptee(const struct model_kind_info *kind, struct by
         adoptee.revision = model_revision_of_body(body);
     }
     if (adoptee.is_adopted || (child_kind != NULL && !child_kind->standalone))
-        adoptee.template_hash = hash_template(body);
+        adoptee.template_hash = hash_template(object);
     return adoptee;
 }
 
@@ -91,7 +91,7 @@ static struct adoptee adoptee_of(const struct control *control, const struct sto
     return workload != NULL && workload->spec_valid && workload->hlc == object->version.hlc &&
                    workload->writer == object->version.node
                ? workload->adoptee
-               : read_adoptee(model_key_kind(object->key), object->body);
+               : read_adoptee(model_key_kind(object->key), object);
 }
 
 /* ---- Parents */
@@ -117,8 +117,9 @@ void adopted_wake_parent(const struct reconcile_context *ctx,
 }
 
 void adopted_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
-                       struct bytes body)
+                       const struct store_object *stored)
 {
+    const struct bytes body = stored->body;
     struct model_owner parent;
     struct model_mirror mirror;
     bool has_parent = workload->is_mirror && model_pod_mirror_read(body, &mirror);
@@ -135,7 +136,7 @@ void adopted_note_spec(const struct reconcile_context *ctx, struct control_workl
     if (!has_parent || memcmp(workload->parent_uid, parent.uid, sizeof(parent.uid)) != 0)
         adopted_wake_parent(ctx, workload);
     workload->has_parent = has_parent;
-    workload->adoptee = read_adoptee(model_kind_info(workload->controller->kind), body);
+    workload->adoptee = read_adoptee(model_kind_info(workload->controller->kind), stored);
     if (has_parent)
         memcpy(workload->parent_uid, parent.uid, sizeof(parent.uid));
 }
@@ -242,10 +243,9 @@ static bool is_child(const struct store *store, const struct control_workload *w
 static bool is_updated(const struct control_workload *workload, const struct store_object *pod)
 {
     const struct model_kind_info *kind = model_kind_info(workload->controller->kind);
-    char hash[MODEL_REVISION_HASH_BYTES], label[MODEL_NAME_CHARS_MAX + 1];
-    const struct bytes labels = slice_member(slice_from_member(pod->body, "metadata"), "labels");
-    if (!slice_text(slice_member(labels, kind->revisions->revision_label), label, sizeof(label)))
-        return false;
+    char hash[MODEL_REVISION_HASH_BYTES];
+    const char *label =
+        model_pairs_text(&KUBE_METADATA(pod)->labels, kind->revisions->revision_label);
     const char *dash = strrchr(label, '-'); /* A StatefulSet puts its name before the hash. */
     return strcmp(dash != NULL ? dash + 1 : label,
                   model_revision_hash(kind, workload->template_hash, hash)) == 0;

@@ -26,7 +26,7 @@ struct adoptee {
 
 /* Sets the workload's parent and `adoptee` from its current version. */
 void adopted_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
-                       struct bytes body);
+                       const struct store_object *stored);
 /* Makes the workload with this UID, if there is one, reconcile and count again. */
 void adopted_recount(struct control *control, const uint8_t uid[static 16], boot_ms_t now_boot_ms);
 /* Makes the workload's parent, if it has one, count again. */
@@ -62,7 +62,8 @@ const struct store_object *adopted_object(const struct control *control, const s
                                           const char *parent_key,
                                           const uint8_t parent_uid[static 16], const char *key);
 /* Returns true if the ReplicaSet has the Deployment's current template, whatever its name. */
-bool adopted_is_current(const struct store *store, const char *parent_key, struct bytes set);
+bool adopted_is_current(const struct store *store, const char *parent_key,
+                        const struct store_object *set);
 enum adopted_pod { ADOPTED_POD_ACTIVE, ADOPTED_POD_ABSENT, ADOPTED_POD_FINISHED };
 /* Returns whether a standalone Pod counts as a replica. A Pod that is bound to a node and does not
  * run there is absent, because its node may have failed. */

@@ -97,14 +97,13 @@ static struct slot_history observe_slot(const struct reconcile_context *ctx,
 /* ---- Slots that get the base of others */
 
 /* Returns the pod spec without what its containers run, as a new reference. */
-static json_t *demands_of(struct bytes workload)
+static json_t *demands_of(const struct kube_pod_parts_spec *pod)
 {
     static const char *const lists[] = {"containers", "initContainers"};
     static const char *const fields[] = {
         "image",   "imagePullPolicy", "command",       "args",          "env",
         "envFrom", "startupProbe",    "livenessProbe", "readinessProbe"};
-    json_t *spec = slice_parse(
-        slice_member(slice_from_member(slice_from_member(workload, "spec"), "template"), "spec"));
+    json_t *spec = slice_parse(pod->json);
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         JSON_ARRAY_FOREACH (container, json_object_get(spec, lists[i]))
             for (size_t k = 0; k < sizeof(fields) / sizeof(fields[0]); k++)
@@ -142,11 +141,14 @@ static bool may_multiply(const struct reconcile_context *ctx,
     version_auto_t old = {.spec = NULL};
     if (current == NULL || !version_newest_of(ctx->view, workload, 0, template_hash, &old))
         return false;
-    json_auto_t *admitted = demands_of(current->body), *needed = demands_of(old.body);
+    KUBE_LOCAL(workload_parts, parts, old.body);
+    const struct kube_pod_parts_spec *is = KUBE_OF(workload_parts, current)->spec->template->spec;
+    const struct kube_pod_parts_spec *was = parts->spec->template->spec;
+    json_auto_t *admitted = demands_of(is), *needed = demands_of(was);
     ctx->control->run_bytes += 4 * parse_cost_bytes(old.body) + parse_cost_bytes(current->body);
-    return json_equal(admitted, needed) || (strcmp(field_text(admitted, "serviceAccountName"),
-                                                   field_text(needed, "serviceAccountName")) == 0 &&
-                                            is_unrestricted(ctx->view->store, &old));
+    return json_equal(admitted, needed) ||
+           (strcmp(is->service_account_name, was->service_account_name) == 0 &&
+            is_unrestricted(ctx->view->store, &old));
 }
 
 /* The current template needs no base, unless a pause keeps it from becoming the target. */

@@ -208,20 +208,21 @@ static int compare_nodes_then_merits(const void *a_item, const void *b_item)
 }
 
 /* Returns the deletion cost of a Pod or a pod template. An invalid one counts as 0. */
-static int64_t deletion_cost_of(struct bytes pod)
+static int64_t deletion_cost_of(const struct kube_object_meta *pod)
 {
-    char text[16];
+    const char *text =
+        model_pairs_text(&pod->annotations, "controller.kubernetes.io/pod-deletion-cost");
     int64_t cost = 0;
     const bool is_valid =
-        slice_text(slice_annotation(pod, "controller.kubernetes.io/pod-deletion-cost"), text,
-                   sizeof(text)) &&
+
         model_number_parse(text, strlen(text), &cost) && cost >= INT32_MIN && cost <= INT32_MAX;
     return is_valid ? cost : 0;
 }
 
 static int64_t template_cost_of(struct bytes workload)
 {
-    return deletion_cost_of(slice_member(slice_from_member(workload, "spec"), "template"));
+    KUBE_LOCAL(workload_parts, parts, workload);
+    return deletion_cost_of(parts->spec->template->metadata);
 }
 
 struct ranking {
@@ -239,7 +240,7 @@ static int64_t pod_cost_of(const struct ranking *ranking, const struct wire_assi
     const struct store_object *object = store_object_by_uid(
         ctx->view->store, ranking->adopted != NULL ? pod->slot.workload_uid : pod->pod_uid);
     if (object != NULL)
-        return deletion_cost_of(object->body);
+        return deletion_cost_of(KUBE_METADATA(object));
     return pod->mutation != 0
                ? template_cost_of(control_assignment_body(ctx->control, ctx->view, pod))
                : ranking->template_cost;

@@ -116,30 +116,31 @@ static void unreachable_note_spec(struct control *control, struct control_worklo
 }
 
 /* Returns "cronjobs/default/backup" for a Job that runs under a lease, else NULL. */
-static char *cron_lease_of(struct bytes body)
+static char *cron_lease_of(const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    if (model_owners_of(body, owners) == 0 || model_key_kind(owners[0].key) != &model_kind_cronjob)
+    if (model_owners_of(object->body, owners) == 0 ||
+        model_key_kind(owners[0].key) != &model_kind_cronjob)
         return NULL;
-    json_auto_t *json = model_body_parse(body);
     bool leased =
-        json_object_get(field_at(json, "metadata.annotations"), SCHEDULE_ANNOTATION_LEASED) != NULL;
+        model_pairs_get(&KUBE_METADATA(object)->annotations, SCHEDULE_ANNOTATION_LEASED) != NULL;
     buf_auto_t name = BUF_INIT;
     buf_printf(&name, "cronjobs%s", strchr(owners[0].key, '/'));
     return leased ? mem_strdup(buf_text(&name)) : NULL;
 }
 
-/* Sets whether the workload's new pods need a lease. `body` is its current version. */
+/* Sets whether the workload's new pods need a lease. `object` is its current version. */
 static void leases_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
-                             struct bytes body)
+                             const struct store_object *object)
 {
     if (workload->controller->runs_to_completion && workload->cron_lease == NULL)
-        workload->cron_lease = cron_lease_of(body);
+        workload->cron_lease = cron_lease_of(object);
     struct model_owner owner;
     if (workload->controller->standalone && !workload->has_leased_name)
         workload->has_leased_name =
-            slice_annotation(body, MODEL_ANNOTATION_LEASED_NAME).size_bytes > 0 ||
-            (model_controller_of(body, &owner) && controller_of(owner.key)->leased);
+            model_pairs_get(&KUBE_METADATA(object)->annotations, MODEL_ANNOTATION_LEASED_NAME) !=
+                NULL ||
+            (model_controller_of(object->body, &owner) && controller_of(owner.key)->leased);
     workload->runs_parallel = workload->cron_lease != NULL && workload->spec->run.parallelism > 1;
     workload->leased =
         workload->cron_lease != NULL ||
@@ -155,8 +156,9 @@ static void priority_take(const struct store *store, struct control_workload *wo
 }
 
 static void decode_spec(const struct reconcile_context *ctx, struct control_workload *workload,
-                        struct bytes body)
+                        const struct store_object *object)
 {
+    const struct bytes body = object->body;
     struct error error = ERROR_INIT;
     struct model_workload spec;
     free_spec(ctx->control, workload);
@@ -174,7 +176,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     workload_apply_autoscaling(ctx->view->store, workload->key, workload->spec);
     workload->warm_node = model_decided_node(workload_decision(ctx->view->store, workload->key));
     mirrors_note_spec(workload, body);
-    adopted_note_spec(ctx, workload, body);
+    adopted_note_spec(ctx, workload, object);
     workload->has_own_data =
         workload->controller->has_stable_names && workload->spec->persists_data;
     workload->has_devices = place_requests_devices(&workload->spec->requests);
@@ -184,7 +186,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
                              !workload->is_gang && workload->controller->runs_once(workload->spec);
     unreachable_note_spec(ctx->control, workload);
-    leases_note_spec(ctx, workload, body);
+    leases_note_spec(ctx, workload, object);
     profiles_note_spec(ctx->control, ctx->view->store, workload);
     priority_take(ctx->view->store, workload);
 }
@@ -200,7 +202,7 @@ static void take_version(const struct reconcile_context *ctx, struct control_wor
                          const struct store_object *object)
 {
     workload->hooks_epoch = 0;
-    decode_spec(ctx, workload, object->body);
+    decode_spec(ctx, workload, object);
     workload->rescaled = false;
     workload->hlc = object->version.hlc;
     workload->writer = object->version.node;
@@ -255,7 +257,7 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
         take_version(ctx, workload, object);
     } else if (workload->spec_valid &&
                (workload->spec == NULL || admission_refresh(ctx, workload, object->body))) {
-        decode_spec(ctx, workload, object->body);
+        decode_spec(ctx, workload, object);
     }
     store_leave(store);
     remove_from_idle(control, workload);

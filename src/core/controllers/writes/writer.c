@@ -4,11 +4,13 @@
 #include "base/memory_auto.h"
 #include "controllers/quota_usage.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume_policy.h"
+#include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "state/owner_index.h"
 #include "writes/writer.h"
@@ -133,6 +135,12 @@ static char *canonicalize(const struct object_writer *writer, json_t *document,
     }
     json_decref(document);
     return body;
+}
+
+void object_write_body(const struct object_writer *writer, const char *key, struct bytes body)
+{
+    writer->ctx->control->run_bytes += body.size_bytes;
+    put(writer, key, body, false);
 }
 
 void object_write(const struct object_writer *writer, json_t *document, bool never_again)
