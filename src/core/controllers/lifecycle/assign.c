@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "candidates/candidates.h"
@@ -236,6 +237,9 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     pod->is_new = true;
     pod->preempts = options->preempts;
     pod->intent_until_boot_ms = ctx->view->now.boot_ms + (options->round ? INTENT_ROUND_MS : 0);
+    /* proto/placement.md 2: a pod begins as an intent, and its reservation comes first. */
+    ASSERT(pod->state == POD_ASSIGNED && assignment.state == WIRE_ASSIGNMENT_STATE_INTENT);
+    ASSERT(!fits || place_allocator_holds(&control->allocator, pod->uid));
     if (fits)
         pod_await_disk(
             control, pod,

@@ -1,6 +1,7 @@
 /* Stops local pods, and releases their slots and resources. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "control_internal.h"
 #include "lifecycle/phase.h"
@@ -49,6 +50,8 @@ void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod,
         }
         phase_release(ctx, workload, &assignment, once_may_have_run(pod));
     }
+    /* proto/placement.md 2: no reservation outlasts its assignment. */
+    ASSERT(!place_allocator_holds(&control->allocator, pod->uid));
     uint32_t ordinal = pod->ordinal;
     control_assignments_changed(control, pod->uid, ctx->view->now.boot_ms); /* For its mirror. */
     pod_free(control, pod);

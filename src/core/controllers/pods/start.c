@@ -1,6 +1,7 @@
 /* Starts local pods, and moves a running pod to another workload. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "control_internal.h"
 #include "lifecycle/lease_stops.h"
@@ -30,6 +31,9 @@ static void apply_images(const struct store *store, struct wire_assignment *assi
 void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
                struct control_pod *pod)
 {
+    /* proto/placement.md 2: a pod starts only with a reservation. */
+    ASSERT(pod->workload == workload && pod->state == POD_ASSIGNED);
+    ASSERT(place_allocator_holds(&ctx->control->allocator, pod->uid));
     const struct wire_assignment *now = pod_assignment(ctx, pod);
     struct version version;
     if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)

@@ -3,6 +3,7 @@
  * timeout, it continues down the preference list. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
@@ -104,6 +105,7 @@ static void note_offer(struct control_workload *workload, uint32_t ordinal,
 
 static void plan_pod(const struct reconcile_context *ctx, struct plan *plan, uint64_t node)
 {
+    ASSERT(member_of(ctx->view, node) != NULL); /* proto/placement.md 1: candidates are live. */
     plan->tentative[index_of(ctx->view, node)]++;
     candidates_add_replica(plan->candidates, node);
 }
@@ -141,6 +143,7 @@ static bool offer_is_outstanding(const struct reconcile_context *ctx,
 static void send_to(const struct reconcile_context *ctx, struct control_workload *workload,
                     const struct plan *plan, uint64_t node)
 {
+    ASSERT(node != ctx->control->config.node); /* It assigns its own pods directly. */
     MEM_AUTO struct wire_offer *offers = MEM_NEW_ARRAY(struct wire_offer, workload->slots_count);
     size_t offers_count = 0;
     bool again = false;
@@ -188,6 +191,9 @@ static void forget_answered(const struct reconcile_context *ctx, struct control_
 static void plan_offer(const struct reconcile_context *ctx, struct control_workload *workload,
                        const struct vacancy *vacancy, struct plan *plan)
 {
+    /* proto/placement.md 3: only the proposer offers, and only a pod that has a place (20). */
+    ASSERT(vacancy->is_proposed_here && vacancy->room_boot_ms != BOOT_MS_NEVER);
+    ASSERT(!workload->controller->per_node);
     const uint64_t self = ctx->control->config.node;
     const uint32_t ordinal = vacancy->ordinal;
     if (plan->chosen == NULL) {

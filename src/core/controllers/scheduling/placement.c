@@ -2,6 +2,7 @@
  * At first, a vacancy may have a *proposer*, which offers it to the best node. Afterward, the nodes
  * of its preference list take it in turn. If none of them has room, it waits in the queue,
  * and may preempt. When it gets a place there, it has a proposer again. */
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "scheduling.h"
 
@@ -121,6 +122,10 @@ static bool is_proposer(const struct reconcile_context *ctx, struct control_work
 static bool take_in_turn(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct vacancy *vacancy, const struct preferences *preferences)
 {
+    /* proto/placement.md 4: only a node that may heal takes over, and only a vacancy that it does
+     * not propose itself. A voluntary move is left to its proposer (3). */
+    ASSERT(ctx->view->may_heal && !ctx->view->leaving);
+    ASSERT(!vacancy->is_proposed_here && !vacancy->is_optional);
     struct control *control = ctx->control;
     uint32_t rank = 0;
     while (rank < preferences->count && preferences->nodes[rank].node != control->config.node)

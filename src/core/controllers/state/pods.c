@@ -7,6 +7,7 @@
 #include "control_internal.h"
 #include "model/object/owner.h"
 
+/* The transitions of proto/placement.md 2 and 5.2. */
 static const struct state_row pod_states[] = {
     /* The runtime's report that a pod has finished is input, and can arrive in any state. */
     [POD_ASSIGNED] = {"assigned", STATE_BIT(POD_STARTED) | STATE_BIT(POD_FINISHED)},
