@@ -15,7 +15,6 @@
 struct peers_progress {
     atomic_uint_fast64_t node; /* The node that is sending the blob, or 0 if it is the registry. */
     atomic_bool is_limited;    /* A source waits for the end of a rate limit. */
-    atomic_uint_fast64_t reserved_bytes; /* Disk space that a source must leave to others. */
 };
 
 /* Everything referenced must outlive the source. */

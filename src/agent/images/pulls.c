@@ -72,7 +72,7 @@ TAILQ_HEAD(pulls_list, pull);
 struct pulls {
     struct agent *agent;
     struct pulls_list list;
-    LIST_HEAD(, pull) running; /* The newest first. */
+    LIST_HEAD(, pull) running;
     uv_timer_t tick, review;
     size_t handles_count;
     bool cleaning, dirty; /* `dirty` means that another cleanup must follow the current one. */
@@ -89,17 +89,6 @@ static void run(void *context)
 
 static void on_ended(void *context);
 
-/* A namespace's earlier downloads get their space first. Otherwise, two that do not fit together
- * would fill the disk halfway through, and neither could finish. */
-static void reserve_space(struct pull *pull)
-{
-    uint64_t sum_bytes = 0;
-    for (const struct pull *other = pull; (other = LIST_NEXT(other, in_running)) != NULL;)
-        if (other->source != NULL && other->tenant == pull->tenant)
-            sum_bytes += source_remaining_bytes(&other->progress);
-    atomic_store(&pull->peer_progress.reserved_bytes, sum_bytes);
-}
-
 static void start(struct pull *pull, uint64_t tenant)
 {
     pull->error = ERROR_INIT;
@@ -111,7 +100,6 @@ static void start(struct pull *pull, uint64_t tenant)
     pull->state = PULL_RUNNING;
     pull->tenant = tenant;
     LIST_INSERT_HEAD(&pull->pulls->running, pull, in_running);
-    reserve_space(pull);
 }
 
 static bool may_start(const struct pull *pull, uint64_t tenant)
@@ -552,8 +540,6 @@ static void on_tick(uv_timer_t *timer)
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     struct pull *pull = NULL;
     abandon_unwanted(pulls);
-    LIST_FOREACH (pull, &pulls->running, in_running)
-        reserve_space(pull);
     TAILQ_FOREACH (pull, &pulls->list, entry)
         if (pull->state == PULL_FAILED && now_boot_ms >= pull->next_boot_ms)
             pull->state = PULL_QUEUED;

@@ -77,7 +77,7 @@ static void withdraw_on_loop(void *owner, void *context)
 
 /* ---- Watching the plan and the disk */
 
-uint64_t source_remaining_bytes(const struct image_progress *progress)
+static uint64_t remaining_source_bytes(const struct image_progress *progress)
 {
     const uint64_t total_bytes = atomic_load(&progress->total_bytes);
     return total_bytes - min_u64(total_bytes, atomic_load(&progress->done_bytes));
@@ -86,8 +86,7 @@ uint64_t source_remaining_bytes(const struct image_progress *progress)
 static int check_space(const struct reception *reception, struct error *error)
 {
     struct space disk;
-    const uint64_t rest_bytes = source_remaining_bytes(reception->progress) +
-                                atomic_load(&reception->peer_progress->reserved_bytes);
+    const uint64_t rest_bytes = remaining_source_bytes(reception->progress);
     if (space_of_path(reception->agent->options->data_dir, &disk) < 0 ||
         (space_keeps_bytes(&disk, SPACE_COPIES, rest_bytes) &&
          space_keeps_files(&disk, SPACE_COPIES)))
@@ -104,7 +103,7 @@ uint64_t source_missing_bytes(const struct agent *agent, const struct image_prog
     if (space_of_path(agent->options->data_dir, &disk) < 0)
         return 0;
     const uint64_t needed_bytes =
-        source_remaining_bytes(progress) + space_level_bytes(disk.total_bytes, SPACE_COPIES);
+        remaining_source_bytes(progress) + space_level_bytes(disk.total_bytes, SPACE_COPIES);
     return needed_bytes > disk.free_bytes ? needed_bytes - disk.free_bytes : 0;
 }
 

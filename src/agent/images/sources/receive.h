@@ -9,7 +9,6 @@
 int source_receive(struct agent *agent, const struct fetch_request *request,
                    struct image_progress *progress, struct peers_progress *peer_progress,
                    struct error *error);
-uint64_t source_remaining_bytes(const struct image_progress *progress);
 /* Returns how much space must be freed before the rest of a source fits. */
 uint64_t source_missing_bytes(const struct agent *agent, const struct image_progress *progress);
 
