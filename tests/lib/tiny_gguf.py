@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Writes a Llama model with one layer and a vocabulary of bytes to standard output, in the GGUF format (version 3).
 
-All weights are zero, so every token is equally likely. The token of byte N has the ID N + 3.
+    tiny_gguf.py [LETTER]
+
+The model repeats LETTER. Without one, every token is equally likely. The token of byte N has the ID N + 3.
 """
 
 import math
@@ -43,11 +45,16 @@ settings = [
 shapes = {name: (WIDTH, len(tokens)) for name in ("token_embd", "output")}
 shapes |= {name: (WIDTH,) for name in ("output_norm", "blk.0.attn_norm", "blk.0.ffn_norm")}
 shapes |= {f"blk.0.{name}": (WIDTH, WIDTH) for name in "attn_q attn_k attn_v attn_output ffn_gate ffn_up ffn_down".split()}
+# The numbers of zeros and ones with which a tensor begins. The rest is zero.
+weights = {"token_embd": (0, WIDTH * len(tokens)), "output_norm": (0, WIDTH)}
+if sys.argv[1:]:
+    weights["output"] = (WIDTH * (ord(sys.argv[1]) + 3), WIDTH)
 
 header = b"GGUF" + struct.pack("<IQQ", 3, len(shapes), len(settings)) + b"".join(settings)
-data_bytes = 0
+data = b""
 for name, shape in shapes.items():
+    zeros, ones = weights.get(name, (0, 0))
     # The element type 0 is a 32-bit float.
-    header += encode(STRING, name + ".weight") + struct.pack(f"<I{len(shape)}QIQ", len(shape), *shape, 0, data_bytes)
-    data_bytes += 4 * math.prod(shape)
-sys.stdout.buffer.write(header + bytes(-len(header) % ALIGNMENT_BYTES + data_bytes))
+    header += encode(STRING, name + ".weight") + struct.pack(f"<I{len(shape)}QIQ", len(shape), *shape, 0, len(data))
+    data += (encode(FLOAT32, 0) * zeros + encode(FLOAT32, 1) * ones).ljust(4 * math.prod(shape), b"\0")
+sys.stdout.buffer.write(header + bytes(-len(header) % ALIGNMENT_BYTES) + data)
