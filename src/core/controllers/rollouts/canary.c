@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
@@ -19,6 +20,7 @@
 #include "model/decode/service.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
@@ -31,20 +33,13 @@
 #define WATCHED_PODS_MAX 64
 
 struct survey {
-    const json_t *watched_before; /* Pods listed in the progress object; NULL if there are none. */
+    struct kube_canary_pod_map watched_before; /* Pods listed in the progress object. */
     json_t *watched; /* The pods of `watched_before` that still exist, plus newly Ready pods. */
     uint64_t template_hash; /* Template hash of the workload being visited. */
     uint64_t version;       /* A hash of all templates. */
     size_t pods_count, ready_count, new_count;
     char failure[MODEL_NAME_CHARS_MAX + 64]; /* Empty if no pod failed. */
 };
-
-static json_t *parse(const struct store_object *object)
-{
-    if (object == NULL)
-        return NULL;
-    return model_body_parse(object->body);
-}
 
 /* ---- Pods */
 
@@ -58,11 +53,12 @@ static json_int_t restarts_of(const struct wire_assignment *assignment)
 
 /* Describes the failure of a pod that was Ready, or returns NULL. Ignores assignments that are not
  * newer than `seen`, because they can arrive late. */
-static const char *failure_of(const struct wire_assignment *assignment, const json_t *seen)
+static const char *failure_of(const struct wire_assignment *assignment,
+                              const struct kube_canary_pod *seen)
 {
-    if (assignment->seq <= (uint64_t)field_number(seen, "sequence", 0))
+    if (assignment->seq <= (uint64_t)seen->sequence)
         return NULL;
-    if (restarts_of(assignment) > field_number(seen, "restarts", 0))
+    if (restarts_of(assignment) > seen->restarts)
         return "has restarted";
     return assignment->ready ? NULL : "is no longer Ready";
 }
@@ -79,14 +75,17 @@ static void survey_pod(struct survey *survey, const struct wire_assignment *assi
     /* Include the node's generation, so that a pod counts as new after a reboot. */
     (void)snprintf(id, sizeof(id), "%s.%" PRIu64, model_uid_format(assignment->pod_uid, uid),
                    assignment->node_generation);
-    json_t *seen = json_object_get(survey->watched_before, id);
-    if (seen != NULL) {
+    const struct kube_canary_pod_map before = survey->watched_before;
+    size_t at;
+    BISECT(at, before.count, strcmp(before.items[at].key, id) < 0);
+    if (at < before.count && strcmp(before.items[at].key, id) == 0) {
+        const struct kube_canary_pod *seen = before.items[at].value;
         const char *failure = failure_of(assignment, seen);
         if (failure != NULL)
             (void)snprintf(survey->failure, sizeof(survey->failure), "pod %.*s %s",
                            (int)assignment->pod_name.size_bytes,
                            (const char *)assignment->pod_name.data, failure);
-        (void)json_object_set(survey->watched, id, seen);
+        (void)json_object_set_new(survey->watched, id, model_body_parse(seen->json));
     } else if (assignment->ready && survey->pods_count <= WATCHED_PODS_MAX) {
         survey->new_count++;
         (void)json_object_set_new(survey->watched, id,
@@ -149,7 +148,7 @@ struct canary {
     const struct object_writer *writer;
     struct model_ingress ingress;
     struct model_key progress_key;
-    json_t *progress; /* NULL before the first step. */
+    const struct kube_canary_progress *progress; /* Unset before the first step. */
     struct survey survey;
 };
 
@@ -181,7 +180,7 @@ static void write_progress(const struct canary *canary, size_t step, wall_ms_t s
 static void delete_progress(const struct canary *canary)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (canary->progress != NULL)
+    if (canary->progress->is_set)
         object_delete(canary->writer, model_key_format(&canary->progress_key, text));
 }
 
@@ -189,9 +188,8 @@ static void delete_progress(const struct canary *canary)
 static json_t *stopped(const struct store_object *ingress, const char *reason)
 {
     ASSERT(reason[0] != '\0');
-    json_t *json = parse(ingress);
-    (void)json_object_set_new(field_at(json, "metadata.annotations"),
-                              MODEL_ANNOTATION_CANARY_STOPPED, json_string(reason));
+    json_t *json = model_body_parse(ingress->body);
+    model_annotate(json, MODEL_ANNOTATION_CANARY_STOPPED, json_string(reason));
     return json;
 }
 
@@ -203,8 +201,8 @@ static bool all_ready(const struct survey *survey)
 static void advance(const struct canary *canary)
 {
     const struct model_canary_steps *steps = &canary->ingress.canary.steps;
-    uint32_t weight = (uint32_t)field_number(canary->progress, "status.weight", 0);
-    wall_ms_t since_wall_ms = (wall_ms_t)field_number(canary->progress, "status.since", 0);
+    uint32_t weight = canary->progress->status->weight;
+    wall_ms_t since_wall_ms = canary->progress->status->since_wall_ms;
     wall_ms_t now_wall_ms = cluster_wall_ms(canary->view);
     size_t step = model_canary_step_at(steps, weight);
     bool is_due =
@@ -225,15 +223,14 @@ static void advance(const struct canary *canary)
 static void follow(struct canary *canary)
 {
     struct survey *survey = &canary->survey;
-    survey->watched_before = field_at(canary->progress, "status.pods");
+    survey->watched_before = canary->progress->status->pods;
     survey->watched = json_object();
     survey_ingress(canary->view, &canary->ingress, survey);
-    if (canary->progress == NULL) {
+    if (!canary->progress->is_set) {
         if (all_ready(survey))
             write_progress(canary, 0, cluster_wall_ms(canary->view));
-    } else if (survey->version == (uint64_t)field_number(canary->progress, "status.version", 0) ||
-               field_number(canary->progress, "status.weight", 0) ==
-                   canary->ingress.canary.weight_total) {
+    } else if (survey->version == (uint64_t)canary->progress->status->version ||
+               canary->progress->status->weight == canary->ingress.canary.weight_total) {
         advance(canary);
     } else {
         delete_progress(canary);
@@ -250,14 +247,13 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return BOOT_MS_NEVER;
     canary.progress_key =
         model_canary_progress_key(canary.ingress.namespace_name, view->object->uid);
-    canary.progress =
-        parse(store_object(view->store, model_key_format(&canary.progress_key, text)));
+    canary.progress = KUBE_OF(
+        canary_progress, store_object(view->store, model_key_format(&canary.progress_key, text)));
     bool runs = canary.ingress.canary.steps.count > 0 && canary.ingress.canary.stopped[0] == '\0';
     if (runs)
         follow(&canary);
     else
         delete_progress(&canary);
-    json_decref(canary.progress);
     model_ingress_fini(&canary.ingress);
     return runs ? view->now.boot_ms + POLL_MS : BOOT_MS_NEVER;
 }
