@@ -162,7 +162,7 @@ static void respond_object(struct api_request *request, const struct submission 
     const struct model_kind_info *kind = submission->cache->kind;
     json_t *json = cache_present(submission->cache, object);
     if (!submission->dry_run)
-        changes_served(request, kind, json);
+        changes_served(request, kind, (struct presented){.tree = json});
     respond_header(request, "Shoal-Result", submission->verb == CORE_DELETE ? "deleted" : result);
     json = view_in_version(view_old_version(request, kind), json);
     if (submission->verb == CORE_DELETE && object->deleted)

@@ -9,7 +9,6 @@
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "notes.h"
-#include "resource/resource.h"
 
 static int compare(const struct note *a, const struct note *b)
 {
@@ -206,16 +205,12 @@ uint64_t note_key_hash(const struct api *api, const char *key)
     return hash64(key, strlen(key), hash64(api->change_log_key, sizeof(api->change_log_key), 0));
 }
 
-void changes_remember(struct api *api, const struct model_kind_info *kind, const json_t *item)
+void changes_remember(struct api *api, const struct model_kind_info *kind, const char *key,
+                      struct object_state state)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const char *key = note_key_of(kind, item, text);
-    buf_auto_t attributes = BUF_INIT;
-    if (note_find(api->changes, key) != NULL || key[0] == '\0' ||
-        !changes_are_logged(api, kind->kind))
-        return;
-    const struct object_state state = render_state(kind, item, &attributes);
-    change_log_remember(api->change_log, kind->kind, key, &state);
+    if (key[0] != '\0' && note_find(api->changes, key) == NULL &&
+        changes_are_logged(api, kind->kind))
+        change_log_remember(api->change_log, kind->kind, key, &state);
 }
 
 static bool has_changes_after(const struct api *api, enum model_kind kind, uint64_t position)
@@ -234,32 +229,19 @@ const struct change *changes_latest_after(const struct api *api, const struct mo
     return change != NULL && change->position > position ? change : NULL;
 }
 
-json_t *changes_rewind(struct api *api, const struct model_kind_info *kind, json_t *item,
-                       const struct model_query *query, uint64_t position)
+json_t *changes_rewind(struct api *api, const struct model_kind_info *kind,
+                       const struct change *change, const struct model_query *query,
+                       uint64_t position)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!has_changes_after(api, kind->kind, position))
-        return item;
-    const struct change *change =
-        changes_latest_after(api, kind, note_key_of(kind, item, text), position);
-    if (change == NULL)
-        return item;
     while (change->older != NULL && change->position > position)
         change = change->older;
-    json_decref(item);
     if (change->position <= position)
         return change->type != CHANGE_DELETED ? render_object(api, kind, change) : NULL;
     if (!change_matched_before(change, kind, query))
         return NULL;
     /* The event of a deletion has a later revision than the last state. */
-    item = render_object(api, kind, change);
+    json_t *item = render_object(api, kind, change);
     (void)json_object_set_new(json_object_get(item, "metadata"), "resourceVersion",
                               revision_json(change->own_revision));
     return item;
-}
-
-bool list_takes_text(const struct api *api, const struct list_cursor *cursor,
-                     const struct model_kind_info *kind, const char *key)
-{
-    return cursor->takes_text && changes_latest_after(api, kind, key, cursor->position) == NULL;
 }

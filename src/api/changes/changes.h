@@ -28,17 +28,19 @@ bool changes_pod_slot(const struct api *api, const char *key, struct wire_slot *
 
 /* ---- Requests */
 
-/* Remembers what selectors see of `item`, to tell later whether it starts or stops matching. */
-void changes_remember(struct api *api, const struct model_kind_info *kind, const json_t *item);
+/* Remembers what selectors see of an object, to tell later whether it starts or stops matching. */
+void changes_remember(struct api *api, const struct model_kind_info *kind, const char *key,
+                      struct object_state state);
 /* Returns the object's latest change if it is after `position` and the log reaches back that far.
  * Otherwise returns NULL. */
 const struct change *changes_latest_after(const struct api *api, const struct model_kind_info *kind,
                                           const char *key, uint64_t position);
-/* Returns `item` as it was at `position`, or in its oldest logged state after that, so that a watch
- * from there never goes back in time. Returns NULL if it was created later, or is known to have
- * started matching `query` later. Takes ownership of `item`. */
-json_t *changes_rewind(struct api *api, const struct model_kind_info *kind, json_t *item,
-                       const struct model_query *query, uint64_t position);
+/* Returns an object as it was at `position`, or in its oldest logged state after that, so that a
+ * watch from there never goes back in time. Returns NULL if it was created later, or is known to
+ * have started matching `query` later. `change` is a result of `changes_latest_after`. */
+json_t *changes_rewind(struct api *api, const struct model_kind_info *kind,
+                       const struct change *change, const struct model_query *query,
+                       uint64_t position);
 
 /* ---- revisions.c */
 uint64_t revision_peer(struct api *api);
@@ -71,7 +73,10 @@ bool change_matched_before(const struct change *change, const struct model_kind_
 /* Returns true if the object exists after the change, and matches `query`. */
 bool change_matches(const struct change *change, const struct model_kind_info *kind,
                     const struct model_query *query);
-/* Returns the object of a change as a new reference, with the values of a Secret decrypted. */
+/* Return the object of a change, with the values of a Secret decrypted: as text, for which `opened`
+ * may provide the memory, or as a new reference. */
+struct bytes render_text(struct api *api, const struct model_kind_info *kind,
+                         const struct change *change, struct buf *opened);
 json_t *render_object(struct api *api, const struct model_kind_info *kind,
                       const struct change *change);
 

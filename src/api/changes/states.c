@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "changes.h"
 #include "model/encoding/json_field.h"
@@ -44,13 +45,19 @@ bool change_matches(const struct change *change, const struct model_kind_info *k
            model_attributes_match(query, kind, change->attributes);
 }
 
+struct bytes render_text(struct api *api, const struct model_kind_info *kind,
+                         const struct change *change, struct buf *opened)
+{
+    if (!kind->sealed)
+        return change->text;
+    bool is_open = seal_text_open(api->change_log_key, change->object->key, change->text, opened);
+    ASSERT(is_open);
+    return bytes_of_buf(opened);
+}
+
 json_t *render_object(struct api *api, const struct model_kind_info *kind,
                       const struct change *change)
 {
-    if (!kind->sealed)
-        return model_body_parse(change->text);
-    buf_auto_t text = BUF_INIT;
-    bool opened = seal_text_open(api->change_log_key, change->object->key, change->text, &text);
-    ASSERT(opened);
-    return model_body_parse((struct bytes){text.data, text.size_bytes});
+    buf_auto_t opened = BUF_INIT;
+    return model_body_parse(render_text(api, kind, change, &opened));
 }

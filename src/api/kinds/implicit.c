@@ -104,7 +104,6 @@ struct merge {
     void *context;
     char **keys; /* The keys that implicit objects after the cursor may have, sorted. */
     size_t count, capacity, next;
-    bool stopped;
 };
 
 static void collect(struct merge *merge, const char *namespace_name)
@@ -120,29 +119,17 @@ static void collect(struct merge *merge, const char *namespace_name)
     }
 }
 
-static bool collect_stored_namespace(void *context, const struct store_object *namespace)
-{
-    const char *name = strrchr(namespace->key, '/') + 1;
-    if (!namespace_is_builtin(name))
-        collect(context, name);
-    return true;
-}
-
 static void collect_all(struct merge *merge)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
         collect(merge, namespaces_builtin[i]);
-    core_each_object(merge->api->host.core, model_key_prefix(&model_kind_namespace, NULL, prefix),
-                     collect_stored_namespace, merge);
-}
-
-static bool emit(struct merge *merge, const char *key, json_t *item)
-{
-    merge->stopped = !merge->add(merge->context, item);
-    if (!merge->stopped)
-        (void)snprintf(merge->cursor->after, sizeof(merge->cursor->after), "%s", key);
-    return !merge->stopped;
+    CORE_OBJECTS_FOREACH (namespace, merge->api->host.core,
+                          model_key_prefix(&model_kind_namespace, NULL, prefix)) {
+        const char *name = strrchr(namespace->key, '/') + 1;
+        if (!namespace_is_builtin(name))
+            collect(merge, name);
+    }
 }
 
 /* Adds the implicit objects up to and including the key `last`, or all of them if it is NULL. */
@@ -155,27 +142,34 @@ static bool emit_implicit(struct merge *merge, const char *last)
             break;
         (void)model_key_parse(text, &key);
         const struct resource_path path = {merge->kind, key.namespace_name, key.name, NULL};
-        if (implicit_exists(merge->api, &path) &&
-            !emit(merge, text, implicit_present(merge->api, &path)))
+        if (!implicit_exists(merge->api, &path))
+            continue;
+        if (!merge->add(merge->context, implicit_present(merge->api, &path)))
             return false;
+        (void)snprintf(merge->cursor->after, sizeof(merge->cursor->after), "%s", text);
     }
     return true;
 }
 
-static bool emit_stored(void *context, const struct store_object *object)
+static bool emit_all(struct merge *merge, const char *prefix)
 {
-    struct merge *merge = context;
-    if (!emit_implicit(merge, object->key))
-        return false;
-    bool hidden = strcmp(merge->cursor->after, object->key) == 0;
-    return hidden ||
-           emit(merge, object->key, list_present(merge->api, merge->cursor, object, merge->kind));
+    struct list_cursor *cursor = merge->cursor;
+    CORE_OBJECTS_FOREACH (object, merge->api->host.core, prefix, .after = cursor->after,
+                          .is_raw = true) {
+        if (!emit_implicit(merge, object->key))
+            return false;
+        const bool is_hidden = strcmp(cursor->after, object->key) == 0;
+        if (!is_hidden &&
+            !list_present(merge->api, cursor, object, merge->kind, merge->add, merge->context))
+            return false;
+    }
+    return emit_implicit(merge, NULL);
 }
 
 bool implicit_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
                    list_item add, void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct merge merge = {
         .api = api, .kind = path->kind, .cursor = cursor, .add = add, .context = context};
     bool all = path->kind->namespaced && path->namespace_name[0] == '\0';
@@ -185,10 +179,8 @@ bool implicit_each(struct api *api, const struct resource_path *path, struct lis
         collect(&merge, path->namespace_name);
     if (merge.count > 1)
         qsort(merge.keys, merge.count, sizeof(merge.keys[0]), compare_string_items);
-    memcpy(after, cursor->after, sizeof(after));
-    (void)model_key_prefix(path->kind, all ? NULL : path->namespace_name, prefix);
-    core_each_raw_object_after(api->host.core, prefix, after, emit_stored, &merge);
-    bool whole = !merge.stopped && emit_implicit(&merge, NULL);
+    bool whole =
+        emit_all(&merge, model_key_prefix(path->kind, all ? NULL : path->namespace_name, prefix));
     for (size_t i = 0; i < merge.count; i++)
         mem_free(merge.keys[i]);
     mem_free(merge.keys);

@@ -10,13 +10,13 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
                list_item add, void *context);
 /* Builds the Pod for an assignment. Returns NULL if its workload kind is unknown. */
 json_t *pods_present(struct api *api, const struct wire_assignment *assignment);
-/* Returns true if a workload's slot or an assignment stands for the stored Pod. */
-bool pods_is_assigned(struct api *api, const struct store_object *object);
 /* Builds the Pod for a stored object. Returns NULL if it is assigned. */
 json_t *pods_present_unassigned(struct api *api, const struct store_object *object);
 /* Builds the Pod for an object that has no assignment, even if that object was just deleted. */
 json_t *pods_present_object(struct api *api, const struct store_object *object);
 json_t *pods_find(struct api *api, const char *namespace_name, const char *name);
+struct presented pods_find_presented(struct api *api, const char *namespace_name, const char *name,
+                                     bool takes_text);
 /* Returns the spec of the version that the pod runs, or NULL if that version is no longer
  * stored. */
 json_t *pods_spec(struct api *api, const struct wire_assignment *assignment);

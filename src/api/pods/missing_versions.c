@@ -22,15 +22,16 @@
 struct missing_version {
     struct missing_version *next;
     boot_ms_t due_boot_ms;
+    struct memo memo;
     union {
         struct { /* An early pod. Their list is ordered by `due_boot_ms`. */
             uint8_t pod_uid[16];
             struct wire_slot slot;
             struct model_key key;
         };
-        struct {                       /* A deleted workload. */
+        struct {                        /* A deleted workload. */
             struct store_object object; /* Without a key. */
-            uint64_t template_hash;    /* 0 for a standalone Pod. */
+            uint64_t template_hash;     /* 0 for a standalone Pod. */
             bool has_stopped;
         };
     };
@@ -41,6 +42,7 @@ static void forget(struct missing_version **link)
 {
     struct missing_version *entry = *link;
     *link = entry->next;
+    memo_clear(&entry->memo);
     mem_free(entry);
 }
 
@@ -149,6 +151,7 @@ void deleted_pods_add(struct api *api, const struct model_kind_info *kind, struc
     *pod = (struct missing_version){
         .next = api->deleted_pods,
         .object = {.version = {.hlc = object.version.hlc, .node = object.version.node},
+                   .memo = &pod->memo,
                    .generation = object.generation,
                    .created_wall_ms = object.created_wall_ms,
                    .body = {pod->body, object.body.size_bytes}},
@@ -160,7 +163,7 @@ void deleted_pods_add(struct api *api, const struct model_kind_info *kind, struc
 }
 
 const struct store_object *deleted_pods_find(const struct api *api,
-                                            const struct wire_assignment *assignment)
+                                             const struct wire_assignment *assignment)
 {
     for (const struct missing_version *pod = api->deleted_pods; pod != NULL; pod = pod->next)
         if (memcmp(pod->object.uid, assignment->slot.workload_uid, sizeof(pod->object.uid)) == 0 &&

@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/json_ensure.h"
 #include "base/json_text.h"
 #include "changes/changes.h"
@@ -18,14 +19,18 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "model/object/status_register.h"
 #include "model/pod/defaults.h"
 #include "model/pod/mirror.h"
 #include "model/pod/scheduling.h"
 #include "pod_defaults.h"
 #include "pod_status.h"
-#include "pod_text.h"
 #include "shoal/pod_objects.h"
 #include "status/status.h"
+
+#define WHY_BYTES_MAX 512
+
+static const struct presented no_pod = {.tree = NULL};
 
 /* ---- Building a pod */
 
@@ -35,11 +40,13 @@ struct pod_listing {
     struct list_cursor *cursor;
     list_item add;
     void *context;
-    bool stopped;
+    bool takes_text;
+    uint64_t classes_stamp;            /* Of all PriorityClasses; 0 until it is needed. */
     struct store_assignment_cursor at; /* The last assignment that was added. */
-    bool is_at_separate;              /* Clients do not know that one by its `pod_uid`. */
-    /* For each version of the current workload, the "version", and the "owners" and the last
-     * "template" of its pods. Assignments arrive grouped by workload. */
+    bool is_at_separate;               /* Clients do not know that one by its `pod_uid`. */
+    /* For each version of the current workload, the "owners" of its pods and, once they are needed,
+     * its "hash", the "version", and the last "template". Assignments arrive grouped by workload.
+     */
     json_t *templates;
     uint8_t workload_uid[16];
 };
@@ -72,16 +79,21 @@ json_t *pods_spec(struct api *api, const struct wire_assignment *assignment)
     return json_incref(json_object_get(template_of(version), "spec"));
 }
 
+static struct bytes version_body(struct api *api, const struct wire_assignment *assignment)
+{
+    const struct bytes body = core_assignment_body(api->host.core, assignment);
+    const struct store_object *deleted =
+        body.size_bytes == 0 ? deleted_pods_find(api, assignment) : NULL;
+    return deleted != NULL ? deleted->body : body;
+}
+
 /* Returns the workload version that the pod runs, with the defaults of a Pod, or NULL if it is no
  * longer stored. */
 static json_t *parse_version(const struct pod_listing *listing,
                              const struct wire_assignment *assignment)
 {
     struct api *api = listing->api;
-    struct bytes body = core_assignment_body(api->host.core, assignment);
-    const struct store_object *deleted =
-        body.size_bytes == 0 ? deleted_pods_find(api, assignment) : NULL;
-    body = deleted != NULL ? deleted->body : body;
+    const struct bytes body = version_body(api, assignment);
     json_t *version = listing->cursor != NULL && listing->cursor->takes_outline
                           ? model_outline_parse(body)
                           : model_body_parse(body);
@@ -104,10 +116,9 @@ static json_t *cached_template(struct pod_listing *listing,
     (void)snprintf(hash, sizeof(hash), "%016" PRIx64 "%016" PRIx64,
                    assignment->template_hash ^ assignment->mutation, assignment->object_generation);
     if (json_object_get(listing->templates, hash) == NULL)
-        (void)json_object_set_new(listing->templates, hash,
-                                  json_pack("{s:o*, s:[o]}", "version",
-                                            parse_version(listing, assignment), "owners",
-                                            core_pod_owner(listing->api->host.core, assignment)));
+        (void)json_object_set_new(
+            listing->templates, hash,
+            json_pack("{s:[o]}", "owners", core_pod_owner(listing->api->host.core, assignment)));
     return json_object_get(listing->templates, hash);
 }
 
@@ -118,6 +129,8 @@ static json_t *from_template(struct pod_listing *listing, const struct wire_assi
     char uid[MODEL_UID_TEXT_BYTES];
     const struct model_kind_info *kind = model_kind_info(key->kind);
     json_t *cached = cached_template(listing, assignment);
+    if (json_object_get(cached, "version") == NULL)
+        (void)json_object_set_new(cached, "version", parse_version(listing, assignment));
     json_t *name = present_text(assignment->pod_name);
     json_auto_t *template =
         kind->individualize == NULL ? json_incref(json_object_get(cached, "template")) : NULL;
@@ -163,18 +176,19 @@ static void add_slot(const struct wire_assignment *assignment, const struct mode
         (void)json_object_set_new(annotations, "shoal.dev/adopted", json_string("true"));
 }
 
-static void add_pending_slot(struct api *api, const struct store_object *object, json_t *metadata)
+/* Returns the kind of the workload in whose slot a pending pod waits, or NULL. */
+static const struct model_kind_info *
+pending_slot(struct api *api, const struct store_object *object, struct wire_slot *ret_slot)
 {
     struct model_mirror mirror;
     struct model_key workload;
     if (!model_pod_mirror_read(object->body, &mirror) || mirror.node != 0 ||
         !core_workload_key(api->host.core, mirror.workload_uid, &workload))
-        return;
+        return NULL;
     const struct model_kind_info *kind = model_kind_info(workload.kind);
-    struct wire_assignment assignment = {.slot.ordinal =
-                                             kind->runs_per_node ? 0 : (uint32_t)mirror.slot};
-    memcpy(assignment.slot.workload_uid, mirror.workload_uid, sizeof(mirror.workload_uid));
-    add_slot(&assignment, kind, metadata);
+    ret_slot->ordinal = kind->runs_per_node ? 0 : (uint32_t)mirror.slot;
+    memcpy(ret_slot->workload_uid, mirror.workload_uid, sizeof(mirror.workload_uid));
+    return kind;
 }
 
 static void add_deletion(const struct wire_assignment *assignment, json_t *metadata)
@@ -193,23 +207,28 @@ static void add_deletion(const struct wire_assignment *assignment, json_t *metad
                                                : 0));
 }
 
-/* Says why a pod has no node, or what it waits for while its node is unreachable. */
-static void add_why(struct api *api, const struct wire_assignment *state,
-                    const struct store_object *object, json_t *status)
+/* Says why a pod has no node, or what it waits for while its node is unreachable. Otherwise NULL.
+ */
+static const char *why_of(struct api *api, const struct wire_assignment *state,
+                          const struct store_object *object, char text[static WHY_BYTES_MAX])
+{
+    const bool is_unscheduled = state->node == 0;
+    if (pod_has_ended(state) || (!is_unscheduled && !bytes_equal_string(state->reason, "NodeLost")))
+        return NULL;
+    const uint8_t *uid = is_unscheduled && object != NULL ? object->uid : state->slot.workload_uid;
+    const char *why =
+        core_why_pending(api->host.core, uid, state->slot.ordinal, text, WHY_BYTES_MAX);
+    return is_unscheduled || why[0] != '\0' ? why : NULL;
+}
+
+static void add_why(const struct wire_assignment *state, const struct store_object *object,
+                    struct bytes message, json_t *status)
 {
     static const char *const reasons[] = {[MODEL_HOLD_NONE] = "Unschedulable",
                                           [MODEL_HOLD_GATES] = "SchedulingGated",
                                           [MODEL_HOLD_SCHEDULER] = "WaitingForScheduler"};
-    char why[512];
-    const bool is_unscheduled = state->node == 0;
-    if (pod_has_ended(state) || (!is_unscheduled && !bytes_equal_string(state->reason, "NodeLost")))
-        return;
-    const uint8_t *uid = is_unscheduled && object != NULL ? object->uid : state->slot.workload_uid;
-    const struct bytes message = bytes_of_string(
-        core_why_pending(api->host.core, uid, state->slot.ordinal, why, sizeof(why)));
-    if (is_unscheduled || message.size_bytes > 0)
-        (void)json_object_set_new(status, "message", present_text(message));
-    if (!is_unscheduled)
+    (void)json_object_set_new(status, "message", present_text(message));
+    if (state->node != 0)
         return;
     json_t *scheduled = json_array_get(json_object_get(status, "conditions"), 0);
     (void)json_object_set_new(
@@ -222,10 +241,12 @@ static void add_why(struct api *api, const struct wire_assignment *state,
 struct pod_parts {
     struct pod_listing *listing;
     const struct wire_assignment *live;
-    const struct model_key *workload; /* That of `live`. */
+    const struct model_key *workload;  /* That of `live`. */
     const struct store_object *object; /* A standalone Pod, or the mirror of a workload's pod. */
-    bool is_deleted;                  /* The store no longer has `object`. */
-    enum wire_pod_phase shared_phase; /* What the pod has reached on any node. */
+    bool is_deleted;                   /* The store no longer has `object`. */
+    enum wire_pod_phase shared_phase;  /* What the pod has reached on any node. */
+    const char *key, *node_name, *why;
+    struct presented result;
 };
 
 /* Returns the version that the containers run, or NULL if that is the pod as it is shown. A
@@ -258,10 +279,12 @@ static void complete_metadata(const struct pod_parts *parts, const struct wire_a
         (is_of_workload || object == NULL || !model_deletion_of(object->body).marked))
         (void)json_object_set_new(metadata, "generation",
                                   json_integer(field_number(metadata, "generation", 1) + 1));
+    struct wire_assignment pending = {.node = 0};
     if (kind != NULL && is_of_workload)
         add_slot(state, kind, metadata);
-    else if (is_of_workload)
-        add_pending_slot(parts->listing->api, object, metadata);
+    else if (is_of_workload &&
+             (kind = pending_slot(parts->listing->api, object, &pending.slot)) != NULL)
+        add_slot(&pending, kind, metadata);
     if (parts->is_deleted)
         (void)json_object_del(metadata, "finalizers");
     if (object == NULL || (!is_of_workload && !parts->is_deleted))
@@ -286,25 +309,15 @@ static json_t *from_object(const struct pod_listing *listing, const struct store
     return present_parsed(listing->api, object, &model_kind_pod, body);
 }
 
-/* Builds every pod. Implements `core_pod_render`. */
-static json_t *build(void *context, const struct wire_assignment *state, const char *node_name)
+/* Builds every pod. Whatever this reads must be recorded by `put_pod_inputs`. */
+static json_t *build(const struct pod_parts *parts, const struct wire_assignment *state)
 {
-    char node[256];
-    const struct pod_parts *parts = context;
     struct api *api = parts->listing->api;
-    struct wire_assignment advanced = *state;
-    if (!pod_has_ended(state) && parts->shared_phase > state->phase) {
-        advanced.phase = parts->shared_phase;
-        advanced.ready = false;
-        state = &advanced;
-    }
     json_t *pod = parts->object != NULL ? from_object(parts->listing, parts->object)
                                         : from_template(parts->listing, state, parts->workload);
     json_t *spec = json_object_get(pod, "spec");
-    if (node_name[0] == '\0' && state->node != 0)
-        node_name = nodes_name(api, state->node, node);
-    if (node_name[0] != '\0')
-        (void)json_object_set_new(spec, "nodeName", json_string(node_name));
+    if (parts->node_name[0] != '\0')
+        (void)json_object_set_new(spec, "nodeName", json_string(parts->node_name));
     if (state->node != 0) /* For kubectl debug. */
         (void)json_ensure(spec, "securityContext", json_object);
     ephemeral_show(state, spec);
@@ -312,60 +325,180 @@ static json_t *build(void *context, const struct wire_assignment *state, const c
     json_auto_t *running = running_version(parts);
     json_t *status =
         pod_status(api, state, running != NULL ? json_object_get(running, "spec") : spec);
-    add_why(api, state, parts->object, status);
+    if (parts->why != NULL)
+        add_why(state, parts->object, bytes_of_string(parts->why), status);
     (void)json_object_set_new(pod, "status", status);
     status_overlay(api, &model_kind_pod, pod);
     return pod;
 }
 
-static json_t *present(struct pod_listing *listing, const struct wire_assignment *assignment,
-                       const struct model_key *workload)
+/* ---- Reusing a pod's text */
+
+static void put_version_inputs(struct pod_listing *listing, const struct wire_assignment *live,
+                               struct buf *inputs)
+{
+    json_t *cached = cached_template(listing, live);
+    if (json_object_get(cached, "hash") == NULL)
+        (void)json_object_set_new(cached, "hash",
+                                  json_integer((json_int_t)rendered_hash(
+                                      listing->api, version_body(listing->api, live))));
+    const json_int_t hash = json_integer_value(json_object_get(cached, "hash"));
+    RENDERED_INPUT(inputs, hash);
+    RENDERED_INPUT(inputs, live->object_generation);
+    buf_append_bytes(inputs, live->workload_key);
+    buf_append_text(inputs,
+                    field_text(json_array_get(json_object_get(cached, "owners"), 0), "uid"));
+}
+
+static uint64_t classes_stamp(struct pod_listing *listing)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (listing->classes_stamp != 0)
+        return listing->classes_stamp;
+    uint64_t stamp = 1;
+    CORE_OBJECTS_FOREACH (class, listing->api->host.core,
+                          model_key_prefix(&model_kind_priorityclass, NULL, prefix))
+        stamp = hash64_pair(stamp, rendered_stamp(listing->api, class));
+    return listing->classes_stamp = stamp;
+}
+
+/* Records all but the ServiceAccount. Returns false if the state cannot be encoded. */
+static bool put_pod_inputs(const struct pod_parts *parts, const struct wire_assignment *state,
+                           struct buf *inputs)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
+    struct api *api = parts->listing->api;
+    const struct core *core = api->host.core;
+    const struct store_object *object = parts->object;
+    struct wire_assignment unassigned;
+    struct core_member node;
+    wire_assignment_init(&unassigned);
+    if (wire_assignment_validate(state) == WIRE_OK)
+        wire_assignment_encode(state, inputs);
+    else if (!wire_assignment_equal(state, &unassigned))
+        return false;
+    if (object == NULL)
+        (void)model_status_key(parts->workload->namespace_name,
+                               pods_uid(state, parts->workload->kind, uid), key);
+    else if (!model_status_key_of(object->key, object->uid, key))
+        return false;
+    const uint64_t stamps[] = {
+        rendered_stamp(api, object), object != NULL ? core_revision(core, object) : 0,
+        rendered_stamp(api, core_get(core, key)), classes_stamp(parts->listing),
+        parts->live == NULL && pending_slot(api, object, &unassigned.slot) != NULL};
+    RENDERED_INPUT(inputs, stamps);
+    if (parts->live != NULL)
+        put_version_inputs(parts->listing, parts->live, inputs);
+    if (state->node != 0 && core_member(core, state->node, &node)) {
+        RENDERED_INPUT(inputs, node.record->address.ip);
+        RENDERED_INPUT(inputs, node.record->has_recursive_read_only);
+    }
+    buf_append(inputs, parts->node_name, strlen(parts->node_name) + 1);
+    buf_append_text(inputs, parts->why != NULL ? parts->why : "");
+    return true;
+}
+
+static struct presented reuse_or_build(const struct pod_parts *parts,
+                                       const struct wire_assignment *state)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    struct api *api = parts->listing->api;
+    struct model_key account;
+    buf_auto_t inputs = BUF_INIT;
+    if (!parts->listing->takes_text || parts->is_deleted || !put_pod_inputs(parts, state, &inputs))
+        return (struct presented){.tree = build(parts, state)};
+    struct rendered *known = rendered_find(api, parts->key, bytes_of_buf(&inputs));
+    if (known != NULL)
+        return (struct presented){.text = known};
+    json_t *pod = build(parts, state);
+    const char *name = field_text(pod, "spec.serviceAccountName");
+    if (model_key_of(&account, &model_kind_serviceaccount, field_text(pod, "metadata.namespace"),
+                     name[0] != '\0' ? name : "default"))
+        (void)model_key_format(&account, text);
+    return rendered_add(api, &model_kind_pod, parts->key, bytes_of_buf(&inputs), text, pod);
+}
+
+/* ---- Finding the parts of a pod */
+
+/* Implements `core_pod_render`, but leaves its result in the parts. */
+static json_t *present_state(void *context, const struct wire_assignment *state,
+                             const char *node_name)
+{
+    char node[256], why[WHY_BYTES_MAX];
+    struct pod_parts parts = *(struct pod_parts *)context;
+    struct api *api = parts.listing->api;
+    struct wire_assignment shown = *state;
+    if (!pod_has_ended(state) && parts.shared_phase > state->phase) {
+        shown.phase = parts.shared_phase;
+        shown.ready = false;
+    }
+    parts.node_name =
+        node_name[0] == '\0' && shown.node != 0 ? nodes_name(api, shown.node, node) : node_name;
+    parts.why = why_of(api, &shown, parts.object, why);
+    ((struct pod_parts *)context)->result = reuse_or_build(&parts, &shown);
+    return NULL;
+}
+
+static struct presented present(struct pod_listing *listing,
+                                const struct wire_assignment *assignment,
+                                const struct model_key *workload)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core *core = listing->api->host.core;
-    struct store_object object;
-    struct pod_parts parts = {.listing = listing, .live = assignment, .workload = workload};
+    struct store_object named;
+    struct pod_parts parts = {
+        .listing = listing,
+        .live = assignment,
+        .workload = workload,
+        .key = model_pod_key(assignment->workload_key, assignment->pod_name, text)};
     const bool is_standalone = model_kind_info(workload->kind)->standalone;
     const uint8_t *uid = is_standalone ? assignment->slot.workload_uid : assignment->pod_uid;
-    const struct store_object *deleted = NULL;
-    if (core_object(core, model_pod_key(assignment->workload_key, assignment->pod_name, text),
-                    &object) &&
-        memcmp(object.uid, uid, sizeof(object.uid)) == 0) {
-        parts.object = &object;
-    } else if (is_standalone && (deleted = deleted_pods_find(listing->api, assignment)) != NULL) {
-        object = *deleted;
-        object.key = text;
-        parts.object = &object;
+    const struct store_object *object = core_get(core, parts.key);
+    if (object != NULL && memcmp(object->uid, uid, sizeof(object->uid)) == 0) {
+        parts.object = object;
+    } else if (is_standalone && (object = deleted_pods_find(listing->api, assignment)) != NULL) {
+        named = *object;
+        named.key = text;
+        parts.object = &named;
         parts.is_deleted = true;
     }
     if (!is_standalone && assignment->separate_uid.size_bytes == 0)
         parts.shared_phase = core_pod_phase(core, text, uid);
-    return parts.object != NULL ? core_pod_state(core, uid, assignment, build, &parts)
-                                : build(&parts, assignment, "");
+    if (parts.object != NULL)
+        (void)core_pod_state(core, uid, assignment, present_state, &parts);
+    else
+        (void)present_state(&parts, assignment, "");
+    return parts.result;
 }
 
-static json_t *present_stored(struct pod_listing *listing, const struct store_object *object)
+static struct presented present_stored(struct pod_listing *listing,
+                                       const struct store_object *object)
 {
     struct core *core = listing->api->host.core;
-    struct pod_parts parts = {.listing = listing, .object = object};
+    struct pod_parts parts = {.listing = listing, .object = object, .key = object->key};
     if (model_pod_is_mirror(object->body))
         parts.shared_phase = core_pod_phase(core, object->key, object->uid);
-    return core_pod_state(core, object->uid, NULL, build, &parts);
+    (void)core_pod_state(core, object->uid, NULL, present_state, &parts);
+    return parts.result;
 }
 
 json_t *pods_present_object(struct api *api, const struct store_object *object)
 {
-    return present_stored(&(struct pod_listing){.api = api}, object);
+    return present_stored(&(struct pod_listing){.api = api}, object).tree;
+}
+
+static struct presented present_one(struct pod_listing listing,
+                                    const struct wire_assignment *assignment)
+{
+    json_auto_t *templates = listing.templates = json_object();
+    struct model_key key;
+    return model_workload_key(assignment->workload_key, &key) ? present(&listing, assignment, &key)
+                                                              : no_pod;
 }
 
 json_t *pods_present(struct api *api, const struct wire_assignment *assignment)
 {
-    json_auto_t *templates = json_object();
-    struct model_key key;
-    return model_workload_key(assignment->workload_key, &key)
-               ? present(&(struct pod_listing){.api = api, .templates = templates}, assignment,
-                         &key)
-               : NULL;
+    return present_one((struct pod_listing){.api = api}, assignment).tree;
 }
 
 static json_t *present_lost(struct api *api, const struct lost_pod *lost)
@@ -383,19 +516,25 @@ static json_t *present_lost(struct api *api, const struct lost_pod *lost)
 
 /* ---- Lists: lost pods, then assigned pods, then the Pod objects that have no assignment */
 
-static void add_lost_pods(struct pod_listing *listing, const char *prefix)
+static bool pass_pod(const struct pod_listing *listing, struct presented pod)
+{
+    return listing->takes_text ? listing->cursor->take(listing->context, pod)
+                               : listing->add(listing->context, pod.tree);
+}
+
+static bool add_lost_pods(struct pod_listing *listing, const char *prefix)
 {
     struct list_cursor *cursor = listing->cursor;
     const struct lost_pod *lost =
         lost_pods_after(listing->api, cursor->after[0] != '\0' ? cursor->after : prefix);
     for (; lost != NULL && string_has_prefix(lost->key, prefix);
          lost = lost_pods_after(listing->api, lost->key)) {
-        listing->stopped = !listing->add(listing->context, present_lost(listing->api, lost));
-        if (listing->stopped)
-            return;
+        if (!listing->add(listing->context, present_lost(listing->api, lost)))
+            return false;
         (void)snprintf(cursor->after, sizeof(cursor->after), "%s", lost->key);
     }
     list_next_part(cursor);
+    return true;
 }
 
 /* Encodes the last assignment that was added, for the next slice and the continue token. */
@@ -420,9 +559,8 @@ static struct store_assignment_cursor decode_cursor(const struct list_cursor *cu
     return at;
 }
 
-static bool add_pod(void *context, const struct wire_assignment *assignment)
+static bool add_pod(struct pod_listing *listing, const struct wire_assignment *assignment)
 {
-    struct pod_listing *listing = context;
     struct model_key key;
     const bool is_separate = assignment->separate_uid.size_bytes > 0;
     /* Two nodes have taken one Pending pod, and have yet to hear of each other. */
@@ -434,30 +572,28 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
         lost_pods_find(listing->api, key.namespace_name, assignment->pod_name) == NULL &&
         (listing->namespace_name[0] == '\0' ||
          strcmp(key.namespace_name, listing->namespace_name) == 0);
-    struct wire_assignment copy =
-        *assignment; /* The data that the copy points to is valid until the next store access. */
-    listing->stopped =
-        !listing->add(listing->context, is_listed ? present(listing, &copy, &key) : NULL);
-    if (listing->stopped)
+    if (!pass_pod(listing, is_listed ? present(listing, assignment, &key) : no_pod))
         return false;
-    listing->at = pods_cursor_at(&copy);
+    listing->at = pods_cursor_at(assignment);
     listing->is_at_separate = is_separate;
     encode_cursor(listing, listing->cursor);
     return true;
 }
 
-/* Returns NULL for a mirror whose pod is gone or on an unreachable node, unless a finalizer keeps
+/* Returns none for a mirror whose pod is gone or on an unreachable node, unless a finalizer keeps
  * it. */
-static json_t *present_pending(struct pod_listing *listing, const struct store_object *object)
+static struct presented present_pending(struct pod_listing *listing,
+                                        const struct store_object *object)
 {
     if (model_pod_is_mirror(object->body) &&
         !core_pod_is_pending(listing->api->host.core, object->uid) &&
         !model_deletion_of(object->body).has_finalizers)
-        return NULL;
+        return no_pod;
     return present_stored(listing, object);
 }
 
-bool pods_is_assigned(struct api *api, const struct store_object *object)
+/* Returns true if a workload's slot or an assignment stands for the stored Pod. */
+static bool pods_is_assigned(struct api *api, const struct store_object *object)
 {
     bool assigned = pods_exist_of(api, object->uid);
     /* A mirror's pod, or one that is being released, is in a workload's slot. */
@@ -478,68 +614,74 @@ json_t *pods_present_unassigned(struct api *api, const struct store_object *obje
 {
     return pods_is_assigned(api, object)
                ? NULL
-               : present_pending(&(struct pod_listing){.api = api}, object);
+               : present_pending(&(struct pod_listing){.api = api}, object).tree;
 }
 
-static bool add_pending(void *context, const struct store_object *object)
+static bool add_assigned_pods(struct pod_listing *listing)
 {
-    struct pod_listing *listing = context;
-    struct store_object pod = *object;
-    const bool is_hidden =
-        lost_pods_find_key(listing->api, pod.key) != NULL ||
-        (listing->cursor->omits_pending && core_pod_is_pending(listing->api->host.core, pod.uid));
-    json_t *item = is_hidden ? NULL : pod_text_of_pending(listing->api, listing->cursor, &pod);
-    if (item == NULL && !is_hidden && !pods_is_assigned(listing->api, &pod))
-        item = present_pending(listing, &pod);
-    if (listing->add(listing->context, item))
-        (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", pod.key);
-    else
-        listing->stopped = true;
-    return !listing->stopped;
+    const struct store_assignment_cursor at = listing->at = decode_cursor(listing->cursor);
+    listing->is_at_separate = strstr(listing->cursor->after, ".s") != NULL;
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(listing->api->host.core), .after = &at)
+        if (!add_pod(listing, assignment))
+            return false;
+    list_next_part(listing->cursor);
+    return true;
+}
+
+static bool add_pending_pods(struct pod_listing *listing, const char *prefix)
+{
+    struct api *api = listing->api;
+    struct list_cursor *cursor = listing->cursor;
+    CORE_OBJECTS_FOREACH (pod, api->host.core, prefix, .after = cursor->after) {
+        const bool is_hidden =
+            lost_pods_find_key(api, pod->key) != NULL ||
+            (cursor->omits_pending && core_pod_is_pending(api->host.core, pod->uid)) ||
+            pods_is_assigned(api, pod);
+        if (!pass_pod(listing, is_hidden ? no_pod : present_pending(listing, pod)))
+            return false;
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", pod->key);
+    }
+    return true;
 }
 
 bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                list_item add, void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct core *core = api->host.core;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *templates = json_object();
     struct pod_listing listing = {.api = api,
                                   .namespace_name = namespace_name,
                                   .cursor = cursor,
                                   .add = add,
                                   .context = context,
-                                  .templates = json_object()};
+                                  .takes_text = cursor->take != NULL && !cursor->takes_outline,
+                                  .templates = templates};
     (void)model_key_prefix(&model_kind_pod, namespace_name[0] != '\0' ? namespace_name : NULL,
                            prefix);
-    if (cursor->part == 0)
-        add_lost_pods(&listing, prefix);
-    if (cursor->part == 1) {
-        const struct store_assignment_cursor at = listing.at = decode_cursor(cursor);
-        listing.is_at_separate = strstr(cursor->after, ".s") != NULL;
-        core_each_assignment_after(core, &at, add_pod, &listing);
-        if (!listing.stopped)
-            list_next_part(cursor);
-    }
-    if (cursor->part == 2) {
-        memcpy(after, cursor->after, sizeof(after));
-        core_each_object_after(core, prefix, after, add_pending, &listing);
-    }
-    json_decref(listing.templates);
-    return !listing.stopped;
+    return (cursor->part != 0 || add_lost_pods(&listing, prefix)) &&
+           (cursor->part != 1 || add_assigned_pods(&listing)) &&
+           (cursor->part != 2 || add_pending_pods(&listing, prefix));
 }
 
 /* ---- Lookup by name */
 
-json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
+struct presented pods_find_presented(struct api *api, const char *namespace_name, const char *name,
+                                     bool takes_text)
 {
+    struct pod_listing listing = {.api = api, .takes_text = takes_text};
     struct wire_assignment assignment;
     struct store_object object;
     const struct lost_pod *lost = lost_pods_find(api, namespace_name, bytes_of_string(name));
     if (lost != NULL)
-        return present_lost(api, lost);
+        return (struct presented){.tree = present_lost(api, lost)};
     if (pods_assignment(api, namespace_name, name, &assignment))
-        return early_pods_contain(api, &assignment) ? NULL : pods_present(api, &assignment);
+        return early_pods_contain(api, &assignment) ? no_pod : present_one(listing, &assignment);
     return lookup_object(api->host.core, &model_kind_pod, namespace_name, name, &object)
-               ? present_pending(&(struct pod_listing){.api = api}, &object)
-               : NULL;
+               ? present_pending(&listing, &object)
+               : no_pod;
+}
+
+json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
+{
+    return pods_find_presented(api, namespace_name, name, false).tree;
 }

@@ -1,8 +1,11 @@
 /* Serves gets of single objects. */
 
+#include "base/bytes.h"
 #include "custom/conversion.h"
 #include "lookup/lookup.h"
+#include "model/custom/definition.h"
 #include "read.h"
+#include "request/media_types.h"
 #include "request/pending.h"
 #include "watch/flush.h"
 
@@ -17,21 +20,45 @@ static void send_object(struct api_request *request, int status, json_t *object)
     view_fini(&view);
 }
 
+static bool takes_text(struct api_request *request, const struct view *view, struct presented item)
+{
+    const struct model_custom_version *custom = view->kind->custom;
+    return view_takes_text(view, item) && !media_types_prefer_protobuf(request) &&
+           (custom == NULL || custom->definition->webhook == NULL) &&
+           !present_has_diagnostics(request, view->kind, item.text->key);
+}
+
+/* Takes ownership of `item`. */
+static void send_found(struct api_request *request, const struct view *view, struct presented item)
+{
+    changes_served(request, view->kind, item);
+    if (takes_text(request, view, item)) {
+        buf_auto_t text = BUF_INIT;
+        rendered_write(item.text, &text);
+        presented_release(item);
+        buf_append_byte(&text, '\n');
+        respond(request, 200, "application/json", bytes_of_buf(&text));
+        return;
+    }
+    json_t *json = view_tree(view, request->api, item);
+    quarantine_warn(request, json);
+    if (!view->partial)
+        json = present_diagnostics(request, view->kind, json);
+    if (!view->partial && conversion_is_needed(view->kind, json))
+        conversion_respond(request, view->kind, 200, json, send_object);
+    else
+        respond_json(request, 200, view_standalone(view, request->api, json, true));
+}
+
 void get_handle(struct api_request *request, const struct resource_path *path)
 {
     struct view view;
     if (pending_fetch_workload(request, path) || !view_parse(request, path->kind, &view))
         return;
-    json_t *json = object_find(request->api, path);
-    quarantine_warn(request, json);
-    if (json != NULL)
-        changes_served(request, path->kind, json);
-    json = present_diagnostics(request, path->kind, json);
-    if (json == NULL)
-        pending_fetch_missing(request, path);
-    else if (!view.partial && conversion_is_needed(path->kind, json))
-        conversion_respond(request, path->kind, 200, json, send_object);
+    const struct presented item = object_find_presented(request->api, path);
+    if (presented_exists(item))
+        send_found(request, &view, item);
     else
-        respond_json(request, 200, view_standalone(&view, request->api, json, true));
+        pending_fetch_missing(request, path);
     view_fini(&view);
 }

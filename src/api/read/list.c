@@ -35,7 +35,6 @@ struct list_response {
      * also names the objects that the client may not see, such as the pods of other namespaces. */
     struct list_cursor after_item;
     bool is_at_item; /* `cursor` directly follows the last item. */
-    json_t *cursor_memo;
     struct snapshot snapshot;
     uint64_t limit, count;       /* Of the items in this page. */
     struct remainder *remainder; /* NULL while the list fits into one page. */
@@ -59,7 +58,6 @@ static void list_response_fini(void *state)
     remainder_release(list_response->request->api, list_response->remainder,
                       has_more(list_response) ? CHANGE_LOG_KEEP_MS : LAST_PAGE_KEEP_MS);
     conversion_queue_free(list_response->queue);
-    json_decref(list_response->cursor_memo);
     snapshot_fini(&list_response->snapshot);
     view_fini(&list_response->view);
     buf_fini(&list_response->text);
@@ -111,16 +109,44 @@ static void put_converted(void *state, unsigned tag, json_t *item, bool matches)
     if (matches && tag == TAG_PAGE)
         put_separator(list_response);
     if (matches)
-        view_list_item(&list_response->view, request->api,
-                       present_diagnostics(request, list_response->view.kind, item),
-                       tag == TAG_PAGE ? &list_response->text : &kept);
+        (void)view_list_item(&list_response->view, request->api,
+                             (struct presented){.tree = present_diagnostics(
+                                                    request, list_response->view.kind, item)},
+                             tag == TAG_PAGE ? &list_response->text : &kept);
     else
         json_decref(item);
     if (tag == TAG_REMAINDER)
         remainder_add_text(request->api, list_response->remainder, bytes_of_buf(&kept));
 }
 
-static bool put_item(void *context, json_t *item)
+/* Returns `item` as a tree alone if it has to pass the queue, and none if that rejects it. */
+static struct presented prepare(struct list_response *list_response, struct presented item)
+{
+    struct api_request *request = list_response->request;
+    const struct model_kind_info *kind = list_response->view.kind;
+    if (item.text != NULL && !conversion_queue_is_active(list_response->queue) &&
+        !present_has_diagnostics(request, kind, item.text->key))
+        return item;
+    json_auto_t *tree = presented_tree(request->api, kind, item, PRESENTED_WHOLE);
+    const bool is_admitted = tree != NULL && conversion_queue_admits(list_response->queue, tree);
+    return (struct presented){.tree = is_admitted ? json_incref(tree) : NULL};
+}
+
+static void put_prepared(struct list_response *list_response, unsigned tag, struct presented item)
+{
+    if (item.text == NULL) {
+        conversion_queue_push(list_response->queue, tag, item.tree);
+    } else if (tag == TAG_REMAINDER) {
+        remainder_add_shared(list_response->remainder, item.text);
+        presented_release(item);
+    } else {
+        put_separator(list_response);
+        (void)view_list_item(&list_response->view, list_response->request->api, item,
+                             &list_response->text);
+    }
+}
+
+static bool put_item(void *context, struct presented item)
 {
     struct list_response *list_response = context;
     struct api *api = list_response->request->api;
@@ -128,27 +154,26 @@ static bool put_item(void *context, json_t *item)
         list_response->after_item = list_response->cursor;
     list_response->is_at_item = false;
     if (!take_turn(list_response)) {
-        json_decref(item);
+        presented_release(item);
         return false;
     }
-    if (item == NULL || !conversion_queue_admits(list_response->queue, item)) {
-        json_decref(item);
+    item = prepare(list_response, item);
+    if (!presented_exists(item))
         return true;
-    }
     list_response->is_at_item = true;
     if (list_response->count < list_response->limit) {
         list_response->count++;
-        conversion_queue_push(list_response->queue, TAG_PAGE, item);
+        put_prepared(list_response, TAG_PAGE, item);
         return true;
     }
     if (list_response->remainder == NULL)
         list_response->remainder = remainder_new(list_response->request, list_response->view.kind,
                                                  list_response->snapshot.revision);
     if (!remainder_add(api, list_response->remainder, &list_response->after_item)) {
-        json_decref(item);
+        presented_release(item);
         return false;
     }
-    conversion_queue_push(list_response->queue, TAG_REMAINDER, item);
+    put_prepared(list_response, TAG_REMAINDER, item);
     return true;
 }
 
@@ -208,6 +233,17 @@ static bool pump(void *state)
     return false;
 }
 
+/* If the page has to be cut off, a retry finds no remainder, and gets 410. */
+static void fail_rotated(struct list_response *list_response)
+{
+    list_response->remainder->is_complete = false;
+    if (list_response->request->response.is_chunked)
+        respond_raw_end(list_response->request);
+    else
+        respond_failure(list_response->request, 410, "Expired", NULL,
+                        "the continue token has expired, because the encryption key was rotated");
+}
+
 /* Produces a later page. */
 static bool pump_remainder(void *state)
 {
@@ -217,14 +253,18 @@ static bool pump_remainder(void *state)
     for (; list_response->next < remainder->texts_count &&
            list_response->count < list_response->limit;
          list_response->next++) {
-        if (remainder->items[list_response->next].text_bytes == 0)
+        const struct remainder_item *item = &remainder->items[list_response->next];
+        if (item->text_bytes == 0 && item->shared == NULL)
             continue;
         if (!take_turn(list_response))
             return true;
         list_response->count++;
         put_separator(list_response);
-        remainder_put_text(list_response->request->api, remainder, list_response->next,
-                           &list_response->text);
+        if (!remainder_put_text(list_response->request->api, remainder, item, &list_response->view,
+                                &list_response->text)) {
+            fail_rotated(list_response);
+            return false;
+        }
     }
     end(list_response);
     return false;
@@ -300,9 +340,6 @@ static void put_list(struct api_request *request, const struct resource_path *pa
         conversion_queue_new(request, &list_response->view,
                              (struct conversion_sink){put_converted, resume, list_response});
     list_response->cursor.position = revision_position(api, list_response->snapshot.revision);
-    list_response->cursor.memo = list_response->cursor_memo = json_object();
-    list_response->cursor.takes_text =
-        view_is_plain(view) && view->query.labels_count + view->query.fields_count == 0;
     list_response->path.namespace_name = list_response->namespace_name =
         mem_strdup(path->namespace_name);
     list_response->path.name = list_response->name =

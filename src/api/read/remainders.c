@@ -14,13 +14,15 @@
 
 static size_t bytes_held(const struct remainder *remainder)
 {
-    return remainder->query.size_bytes + remainder->data.size_bytes +
+    return remainder->query.size_bytes + remainder->data.size_bytes + remainder->shared_bytes +
            remainder->count * sizeof(remainder->items[0]);
 }
 
 static void drop(struct api *api, struct remainder *remainder)
 {
     TAILQ_REMOVE(&api->remainders, remainder, link);
+    for (size_t i = 0; i < remainder->count; i++)
+        rendered_release(remainder->items[i].shared);
     buf_fini(&remainder->query);
     buf_fini(&remainder->data);
     mem_free(remainder->items);
@@ -141,6 +143,13 @@ void remainder_add_text(struct api *api, struct remainder *remainder, struct byt
     item->text_bytes = remainder->data.size_bytes - item->text_offset;
 }
 
+void remainder_add_shared(struct remainder *remainder, struct rendered *text)
+{
+    ASSERT(remainder->texts_count < remainder->count);
+    remainder->items[remainder->texts_count++].shared = rendered_hold(text);
+    remainder->shared_bytes += rendered_own_bytes(text) + text->body.size_bytes;
+}
+
 /* ---- Reading */
 
 /* Returns `texts_count` if no item with a text follows the cursor. */
@@ -185,15 +194,16 @@ void remainder_cursor(const struct remainder *remainder, size_t index,
     (void)snprintf(ret_cursor->after, sizeof(ret_cursor->after), "%s", (const char *)at + 1);
 }
 
-void remainder_put_text(struct api *api, const struct remainder *remainder, size_t index,
+bool remainder_put_text(struct api *api, const struct remainder *remainder,
+                        const struct remainder_item *item, const struct view *view,
                         struct buf *text)
 {
-    const struct remainder_item *item = &remainder->items[index];
+    if (item->shared != NULL)
+        return view_list_item(view, api, (struct presented){.text = rendered_hold(item->shared)},
+                              text);
     const struct bytes stored = {remainder->data.data + item->text_offset, item->text_bytes};
-    if (!remainder->is_sealed) {
-        buf_append_bytes(text, stored);
-        return;
-    }
-    const bool opened = seal_text_open(api->change_log_key, SEAL_CONTEXT, stored, text);
-    ASSERT(opened);
+    if (remainder->is_sealed)
+        return seal_text_open(api->change_log_key, SEAL_CONTEXT, stored, text);
+    buf_append_bytes(text, stored);
+    return true;
 }

@@ -1,4 +1,4 @@
-/* The items of paged lists that clients have yet to read. The request for the first page renders
+/* The items of paged lists that clients have yet to read. The request for the first page visits
  * the whole list, so that the later pages show the same state (docs/adr/0180). */
 #ifndef SHOAL_API_READ_REMAINDERS_H
 #define SHOAL_API_READ_REMAINDERS_H
@@ -15,7 +15,9 @@
 
 struct remainder_item {
     size_t cursor_offset; /* Of the cursor that precedes the item: one byte, and a string. */
-    size_t text_offset, text_bytes; /* No text if the item turned out not to match. */
+    /* The object, or else its finished text. Neither if it turned out not to match. */
+    struct rendered *shared;
+    size_t text_offset, text_bytes;
 };
 
 struct remainder {
@@ -26,7 +28,8 @@ struct remainder {
     struct buf data;  /* Cursors and texts. The texts of Secrets are encrypted. */
     struct remainder_item *items;
     size_t count, capacity;
-    size_t texts_count; /* The items before this index have their text. */
+    size_t texts_count;  /* The items before this index have their text. */
+    size_t shared_bytes; /* Counted in full, because every object may change. */
     bool is_sealed;
     bool is_complete;  /* The first page has been served. */
     bool is_truncated; /* The last item only has the cursor at which the list continues. */
@@ -41,6 +44,8 @@ struct remainder *remainder_new(struct api_request *request, const struct model_
 bool remainder_add(struct api *api, struct remainder *remainder, const struct list_cursor *cursor);
 /* Sets the text of the first item that has none. */
 void remainder_add_text(struct api *api, struct remainder *remainder, struct bytes text);
+/* The same with a reference to the object, which is formatted only if its page is read. */
+void remainder_add_shared(struct remainder *remainder, struct rendered *text);
 
 /* Returns the remainder that has the item at the request's continue token, or NULL. The caller must
  * release it. */
@@ -48,7 +53,9 @@ struct remainder *remainder_find(struct api_request *request, const struct list_
                                  size_t *ret_index);
 void remainder_cursor(const struct remainder *remainder, size_t index,
                       struct list_cursor *ret_cursor);
-void remainder_put_text(struct api *api, const struct remainder *remainder, size_t index,
+/* Returns false if the item can no longer be decrypted. */
+bool remainder_put_text(struct api *api, const struct remainder *remainder,
+                        const struct remainder_item *item, const struct view *view,
                         struct buf *text);
 /* The remainder stays for `keep_ms` if it is complete. It may be NULL. */
 void remainder_release(struct api *api, struct remainder *remainder, uint64_t keep_ms);

@@ -11,20 +11,34 @@
 #include "request/request.h"
 #include "shoal/quarantine.h"
 
-json_t *object_find(struct api *api, const struct resource_path *path)
+static struct presented find_at(struct api *api, const struct resource_path *path, bool takes_text)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct store_object object;
     const struct api_kind *kind = api_kind(path->kind);
     if (implicit_exists(api, path))
-        return implicit_present(api, path);
+        return (struct presented){.tree = implicit_present(api, path)};
     bool is_stored = model_key_of(&key, path->kind,
                                   path->kind->namespaced ? path->namespace_name : "", path->name) &&
                      core_raw_object(api->host.core, model_key_format(&key, text), &object);
     if (is_stored && (kind->find == NULL || quarantine_shows_raw(api, &object)))
-        return present_object(api, &object, path->kind);
-    return kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL;
+        return takes_text ? present_reusing(api, &object, path->kind)
+                          : (struct presented){.tree = present_object(api, &object, path->kind)};
+    if (takes_text && path->kind->standalone)
+        return pods_find_presented(api, path->namespace_name, path->name, true);
+    return (struct presented){
+        .tree = kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL};
+}
+
+json_t *object_find(struct api *api, const struct resource_path *path)
+{
+    return find_at(api, path, false).tree;
+}
+
+struct presented object_find_presented(struct api *api, const struct resource_path *path)
+{
+    return find_at(api, path, true);
 }
 
 static json_t *read_stored(struct api *api, const char *key, bool needs_managers)
@@ -66,14 +80,16 @@ json_t *object_stored_at(struct api *api, const struct resource_path *path)
                : NULL;
 }
 
-json_t *list_present(struct api *api, const struct list_cursor *cursor,
-                     const struct store_object *object, const struct model_kind_info *kind)
+bool list_present(struct api *api, struct list_cursor *cursor, const struct store_object *object,
+                  const struct model_kind_info *kind, list_item add, void *context)
 {
     /* The hook of a kind may examine the items that it passes on. */
-    bool takes_text =
-        api_kind(kind)->each == NULL && list_takes_text(api, cursor, kind, object->key);
-    json_t *text = takes_text ? present_spliced(api, object, kind) : NULL;
-    return text != NULL ? text : present_object(api, object, kind);
+    const bool is_added = cursor->take != NULL && api_kind(kind)->each == NULL
+                              ? cursor->take(context, present_reusing(api, object, kind))
+                              : add(context, present_object(api, object, kind));
+    if (is_added)
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", object->key);
+    return is_added;
 }
 
 void path_key_prefix(const struct resource_path *path, char text[static MODEL_KEY_TEXT_BYTES_MAX])
@@ -86,37 +102,15 @@ void path_key_prefix(const struct resource_path *path, char text[static MODEL_KE
                                path->namespace_name[0] != '\0' ? path->namespace_name : NULL, text);
 }
 
-struct listing {
-    struct api *api;
-    const struct model_kind_info *kind;
-    struct list_cursor *cursor;
-    list_item add;
-    void *context;
-    bool stopped;
-};
-
-static bool add_object(void *context, const struct store_object *object)
-{
-    struct listing *listing = context;
-    if (!listing->add(listing->context,
-                      list_present(listing->api, listing->cursor, object, listing->kind))) {
-        listing->stopped = true;
-        return false;
-    }
-    (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", object->key);
-    return true;
-}
-
 bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
                   struct list_cursor *cursor, list_item add, void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
-    struct listing listing = {
-        .api = api, .kind = kind, .cursor = cursor, .add = add, .context = context};
-    memcpy(after, cursor->after, sizeof(after));
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-    core_each_raw_object_after(api->host.core, prefix, after, add_object, &listing);
-    return !listing.stopped;
+    CORE_OBJECTS_FOREACH (object, api->host.core, prefix, .after = cursor->after, .is_raw = true)
+        if (!list_present(api, cursor, object, kind, add, context))
+            return false;
+    return true;
 }
 
 bool list_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
@@ -124,8 +118,11 @@ bool list_each(struct api *api, const struct resource_path *path, struct list_cu
 {
     const struct api_kind *kind = api_kind(path->kind);
     if (path->name != NULL) {
-        json_t *item = cursor->part == 0 ? object_find(api, path) : NULL;
-        if (item != NULL && !add(context, item))
+        if (cursor->part != 0)
+            return true;
+        const struct presented item = find_at(api, path, cursor->take != NULL);
+        if (presented_exists(item) &&
+            !(cursor->take != NULL ? cursor->take(context, item) : add(context, item.tree)))
             return false;
         cursor->part = 1;
         return true;
@@ -135,4 +132,29 @@ bool list_each(struct api *api, const struct resource_path *path, struct list_cu
     if (kind->each != NULL)
         return kind->each(api, path->namespace_name, cursor, add, context);
     return objects_each(api, path->kind, path->namespace_name, cursor, add, context);
+}
+
+struct taker {
+    list_take take;
+    void *context;
+};
+
+static bool take_presented(void *context, struct presented item)
+{
+    const struct taker *taker = context;
+    return taker->take(taker->context, item);
+}
+
+static bool take_tree(void *context, json_t *item)
+{
+    return take_presented(context, (struct presented){.tree = item});
+}
+
+bool list_each_presented(struct api *api, const struct resource_path *path,
+                         struct list_cursor *cursor, list_take take, void *context)
+{
+    cursor->take = take_presented;
+    const bool is_done = list_each(api, path, cursor, take_tree, &(struct taker){take, context});
+    cursor->take = NULL;
+    return is_done;
 }

@@ -4,18 +4,23 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/memory.h"
 #include "changes/changes.h"
 #include "custom/custom.h"
+#include "custom/definitions.h"
 #include "kinds/implicit.h"
+#include "kinds/jobs.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/admission/request.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
+#include "model/encoding/json_writer.h"
 #include "model/object/implied.h"
 #include "model/object/owner.h"
+#include "model/object/scale_decision.h"
+#include "model/object/status_register.h"
 #include "model/pod/mirror.h"
-#include "model/units/timestamp.h"
 #include "model/validation/status.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
@@ -51,8 +56,9 @@ static json_t *lost_writes(struct api *api, const char *key)
     return conflicts.items;
 }
 
+/* `status` is the result of the kind's hook, or NULL if that has yet to be called. */
 static void add_computed(struct api *api, const struct store_object *object,
-                         const struct model_kind_info *info, json_t *json)
+                         const struct model_kind_info *info, json_t *json, json_t *status)
 {
     const struct api_kind *kind = api_kind(info);
     core_enter(api->host.core, object->key);
@@ -61,7 +67,8 @@ static void add_computed(struct api *api, const struct store_object *object,
     if (kind->initial_status != NULL && object->version.hlc == 0)
         (void)json_object_set_new(json, "status", kind->initial_status(json));
     else if (kind->status != NULL)
-        (void)json_object_set_new(json, "status", kind->status(api, object));
+        (void)json_object_set_new(json, "status",
+                                  status != NULL ? json_incref(status) : kind->status(api, object));
     if (kind->complete != NULL)
         kind->complete(json);
     if (status_is_writable(info))
@@ -91,16 +98,30 @@ static uint64_t shown_generation(const struct store_object *object,
                             : object->generation;
 }
 
+static void add_server_metadata(struct api *api, const struct store_object *object,
+                                const struct model_kind_info *kind, json_t *metadata)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    (void)json_object_set_new(metadata, "uid", json_string(model_uid_format(object->uid, uid)));
+    (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
+    if (shows_generation(kind))
+        (void)json_object_set_new(metadata, "generation",
+                                  json_integer((json_int_t)shown_generation(object, kind)));
+    if (json_object_get(metadata, "deletionTimestamp") != NULL && !kind->defines_namespace &&
+        !kind->defines_resource)
+        (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(0));
+    (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
+}
+
 json_t *present_object(struct api *api, const struct store_object *object,
                        const struct model_kind_info *kind)
 {
     return present_parsed(api, object, kind, present_body(api, object));
 }
 
-json_t *present_parsed(struct api *api, const struct store_object *object,
-                       const struct model_kind_info *kind, json_t *json)
+static json_t *present_with(struct api *api, const struct store_object *object,
+                            const struct model_kind_info *kind, json_t *json, json_t *status)
 {
-    char uid[MODEL_UID_TEXT_BYTES];
     json_t *metadata = json_object_get(json, "metadata");
     if (metadata == NULL) {
         metadata = json_object();
@@ -111,23 +132,35 @@ json_t *present_parsed(struct api *api, const struct store_object *object,
         (void)json_object_set_new(json, "apiVersion", json_string(kind->api_version));
         (void)json_object_set_new(json, "kind", json_string(kind->name));
     }
-    (void)json_object_set_new(metadata, "uid", json_string(model_uid_format(object->uid, uid)));
-    (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
-    if (shows_generation(kind))
-        (void)json_object_set_new(metadata, "generation",
-                                  json_integer((json_int_t)shown_generation(object, kind)));
-    if (json_object_get(metadata, "deletionTimestamp") != NULL && !kind->defines_namespace &&
-        !kind->defines_resource)
-        (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(0));
-    (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
+    add_server_metadata(api, object, kind, metadata);
     if (quarantine_shows_raw(api, object))
         quarantine_mark(api, object, json);
     else
-        add_computed(api, object, kind, json);
+        add_computed(api, object, kind, json, status);
     status_overlay(api, kind, json);
     if (kind->is_custom && !quarantine_is_marked(json))
         custom_present(api, object, kind, json);
     return json;
+}
+
+json_t *present_parsed(struct api *api, const struct store_object *object,
+                       const struct model_kind_info *kind, json_t *json)
+{
+    return present_with(api, object, kind, json, NULL);
+}
+
+static bool wants_diagnostics(const struct api_request *request)
+{
+    return strstr(buf_text(&request->accept), ";shoal=diagnostics") != NULL;
+}
+
+bool present_has_diagnostics(struct api_request *request, const struct model_kind_info *kind,
+                             const char *key)
+{
+    if (!wants_diagnostics(request))
+        return false;
+    json_auto_t *lost = lost_writes(request->api, key);
+    return json_array_size(lost) > 0 || api_kind(kind)->diagnose != NULL;
 }
 
 json_t *present_diagnostics(struct api_request *request, const struct model_kind_info *kind,
@@ -135,7 +168,7 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
 {
     struct api *api = request->api;
     struct store_object object;
-    if (!json_is_object(item) || strstr(buf_text(&request->accept), ";shoal=diagnostics") == NULL ||
+    if (!json_is_object(item) || !wants_diagnostics(request) ||
         !lookup_object(api->host.core, kind, field_text(item, "metadata.namespace"),
                        field_text(item, "metadata.name"), &object) ||
         quarantine_shows_raw(api, &object))
@@ -154,7 +187,7 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
     return item;
 }
 
-/* ---- Objects as text */
+/* ---- Objects without computed fields: the stored bytes, with metadata spliced in */
 
 static bool has_computed_fields(const struct store_object *object,
                                 const struct model_kind_info *kind)
@@ -163,8 +196,8 @@ static bool has_computed_fields(const struct store_object *object,
     bool enriched = hooks->enriches_only_implicit
                         ? strcmp(strrchr(object->key, '/') + 1, hooks->implicit->name) == 0
                         : hooks->enrich != NULL;
-    return kind->sealed || kind->is_custom || enriched || hooks->status != NULL ||
-           hooks->complete != NULL || model_has_implied(kind) || status_is_writable(kind);
+    return kind->is_custom || enriched || hooks->status != NULL || hooks->complete != NULL ||
+           model_has_implied(kind) || status_is_writable(kind);
 }
 
 static bool is_set_by_server(struct bytes field)
@@ -185,7 +218,8 @@ static struct bytes usual_metadata(struct bytes body, const struct model_kind_in
     struct slice_cursor cursor = {.object = slice_from_member(body, "metadata")};
     bool usual = slice_text(slice_member(body, "apiVersion"), api_version, sizeof(api_version)) &&
                  slice_text(slice_member(body, "kind"), name, sizeof(name)) &&
-                 strcmp(api_version, kind->api_version) == 0 && strcmp(name, kind->name) == 0;
+                 strcmp(api_version, kind->api_version) == 0 && strcmp(name, kind->name) == 0 &&
+                 (kind->sealed || slice_member(body, "shoal").size_bytes == 0);
     while (usual && slice_next_member(&cursor))
         usual = !is_set_by_server(cursor.key);
     usual = usual && cursor.offset > 0 && cursor.offset < cursor.object.size_bytes &&
@@ -194,35 +228,108 @@ static struct bytes usual_metadata(struct bytes body, const struct model_kind_in
                  : (struct bytes){.data = NULL};
 }
 
-struct bytes present_head(struct api *api, const struct store_object *object,
-                          const struct model_kind_info *kind, struct buf *text)
+/* Returns a tree with only what `render_state` reads. The selectable fields of these kinds are at
+ * the top level. */
+static json_t *selectable_part(const struct model_kind_info *kind, struct bytes body,
+                               struct bytes metadata, json_t *added)
 {
-    char uid[MODEL_UID_TEXT_BYTES], created[TIMESTAMP_TEXT_BYTES_MAX];
-    struct bytes body = object->body, metadata = usual_metadata(body, kind);
-    if (metadata.size_bytes == 0 || quarantine_shows_raw(api, object))
-        return (struct bytes){.data = NULL};
-    size_t head_bytes = (size_t)(metadata.data - body.data) + metadata.size_bytes - 1;
-    buf_append(text, body.data, head_bytes);
-    buf_printf(text, ",\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\"",
-               model_uid_format(object->uid, uid), core_revision(api->host.core, object));
-    if (shows_generation(kind))
-        buf_printf(text, ",\"generation\":%" PRIu64, shown_generation(object, kind));
-    buf_printf(text, ",\"creationTimestamp\":\"%s\"",
-               timestamp_format(object->created_wall_ms, created));
-    return (struct bytes){body.data + head_bytes, body.size_bytes - head_bytes};
+    json_t *tree = json_pack("{s:{s:o*, s:o*, s:o*}}", "metadata", "labels",
+                             slice_parse(slice_member(metadata, "labels")), "name",
+                             slice_parse(slice_member(metadata, "name")), "namespace",
+                             slice_parse(slice_member(metadata, "namespace")));
+    (void)json_object_update(json_object_get(tree, "metadata"), added);
+    for (const char *const *name = kind->selectable; name != NULL && *name != NULL; name++)
+        (void)json_object_set_new(tree, *name, slice_parse(slice_member(body, *name)));
+    return tree;
 }
 
-json_t *present_spliced(struct api *api, const struct store_object *object,
-                        const struct model_kind_info *kind)
+/* A later page of a list may need the body after the store has freed it. */
+static void release_spliced(void *value)
 {
-    struct buf text = BUF_INIT;
-    if (has_computed_fields(object, kind))
+    struct rendered *text = value;
+    if (text->users_count > 1)
+        text->body.data = text->body_copy = mem_dup(text->body.data, text->body.size_bytes);
+    rendered_release(text);
+}
+
+/* The result depends only on the version, and is kept in its memo. NULL for an unusual body. */
+static struct rendered *spliced_text(struct api *api, const struct store_object *object,
+                                     const struct model_kind_info *kind)
+{
+    static const char memo_key = 0;
+    struct rendered *text = (void *)(uintptr_t)memo_get(object->memo, &memo_key);
+    if (text != NULL)
+        return rendered_hold(text);
+    const struct bytes metadata = usual_metadata(object->body, kind);
+    if (metadata.size_bytes == 0)
         return NULL;
-    struct bytes rest = present_head(api, object, kind, &text);
-    if (rest.size_bytes == 0)
-        return NULL;
-    buf_append(&text, rest.data, rest.size_bytes);
-    json_t *json = json_stringn_nocheck(buf_text(&text), text.size_bytes);
-    buf_fini(&text);
-    return json;
+    buf_auto_t members = BUF_INIT;
+    json_auto_t *added = json_object();
+    add_server_metadata(api, object, kind, added);
+    model_json_write(added, &members);
+    members.data[0] = ',';
+    json_auto_t *tree = selectable_part(kind, object->body, metadata, added);
+    text =
+        rendered_new(kind, object->key, tree, (struct bytes){members.data, members.size_bytes - 1});
+    text->body = object->body;
+    text->metadata_offset = (size_t)(metadata.data - object->body.data);
+    text->brace_offset = text->metadata_offset + metadata.size_bytes - 1;
+    memo_put(object->memo, &memo_key, text, rendered_own_bytes(text), release_spliced);
+    return rendered_hold(text);
+}
+
+/* ---- Objects with computed fields */
+
+/* The other `enrich` hooks read more than `put_inputs` records. */
+static bool has_known_inputs(const struct model_kind_info *kind)
+{
+    const struct api_kind *hooks = api_kind(kind);
+    return !kind->sealed &&
+           (hooks->enrich == NULL || hooks->enrich == scaled_enrich || hooks->enrich == job_enrich);
+}
+
+/* Records all that `present_with` reads. */
+static void put_inputs(struct api *api, const struct store_object *object,
+                       const struct model_kind_info *kind, const json_t *status, struct buf *inputs)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct core *core = api->host.core;
+    uint64_t stamps[4] = {rendered_stamp(api, object), core_revision(core, object)};
+    if (model_status_key_of(object->key, object->uid, key))
+        stamps[2] = rendered_stamp(api, core_get(core, key));
+    if (model_decision_key(object->key, key))
+        stamps[3] = rendered_stamp(api, core_get(core, key));
+    RENDERED_INPUT(inputs, stamps);
+    if (kind->custom != NULL) {
+        const struct definition *definition = (const struct definition *)kind->custom->definition;
+        RENDERED_INPUT(inputs, definition->hlc);
+        RENDERED_INPUT(inputs, definition->spec_hash);
+        RENDERED_INPUT(inputs, definition->is_retired);
+        buf_append_text(inputs, kind->api_version);
+    }
+    if (status != NULL)
+        model_json_write(status, inputs);
+}
+
+struct presented present_reusing(struct api *api, const struct store_object *object,
+                                 const struct model_kind_info *kind)
+{
+    const struct api_kind *hooks = api_kind(kind);
+    const bool is_raw = quarantine_shows_raw(api, object);
+    struct rendered *text =
+        is_raw || has_computed_fields(object, kind) ? NULL : spliced_text(api, object, kind);
+    if (text != NULL)
+        return (struct presented){.text = text};
+    if (is_raw || !has_known_inputs(kind))
+        return (struct presented){.tree = present_object(api, object, kind)};
+    buf_auto_t inputs = BUF_INIT;
+    core_enter(api->host.core, object->key);
+    json_auto_t *status = hooks->status != NULL ? hooks->status(api, object) : NULL;
+    core_leave(api->host.core);
+    put_inputs(api, object, kind, status, &inputs);
+    text = rendered_find(api, object->key, bytes_of_buf(&inputs));
+    if (text != NULL)
+        return (struct presented){.text = text};
+    return rendered_add(api, kind, object->key, bytes_of_buf(&inputs), "",
+                        present_with(api, object, kind, present_body(api, object), status));
 }

@@ -3,11 +3,14 @@
 #ifndef SHOAL_API_RESOURCE_RESOURCE_H
 #define SHOAL_API_RESOURCE_RESOURCE_H
 
+#include "lookup/rendered.h"
 #include "model/object/selectors.h"
 #include "request/request.h"
 
 /* ---- objects.c */
 json_t *object_find(struct api *api, const struct resource_path *path); /* NULL if not found. */
+/* The same, but as text where that is possible. */
+struct presented object_find_presented(struct api *api, const struct resource_path *path);
 /* Returns a new reference to the object as stored, plus its resourceVersion, or NULL if not
  * found. */
 json_t *object_stored(struct api *api, const char *key);
@@ -48,19 +51,28 @@ json_t *view_item(const struct view *view, struct api *api, json_t *item);
 json_t *view_standalone(const struct view *view, struct api *api, json_t *item, bool columns);
 /* Returns true if the client receives objects exactly as they are presented. */
 bool view_is_plain(const struct view *view);
-/* Returns `item` if it matches the selectors, otherwise NULL. `position` is the place in the change
- * log whose state the client is reading, or 0. Takes ownership of `item`, which may be NULL. */
-json_t *view_select(const struct view *view, struct api *api, json_t *item, uint64_t position);
+/* Returns as much of `item` as the view shows, as `presented_tree` does. */
+json_t *view_tree(const struct view *view, struct api *api, struct presented item);
+/* Returns true if the client can receive the text of `item` as it is. */
+bool view_takes_text(const struct view *view, struct presented item);
+bool view_matches(const struct view *view, struct presented item);
+/* Returns `item` if it matches the selectors, otherwise none. `position` is the place in the change
+ * log whose state the client is reading, or 0. Takes ownership of `item`. */
+struct presented view_select(const struct view *view, struct api *api, struct presented item,
+                             uint64_t position);
 /* Appends the start of a list, up to the bracket that opens its items. */
 void view_list_head(const struct view *view, struct api *api, struct buf *text);
-/* Appends an element of a list, without a separator. Takes ownership of `item`, which may be a JSON
- * string that holds the object's text. */
-void view_list_item(const struct view *view, struct api *api, json_t *item, struct buf *text);
+/* Appends an element of a list, without a separator. Takes ownership of `item`. Returns false if it
+ * can no longer be decrypted. */
+bool view_list_item(const struct view *view, struct api *api, struct presented item,
+                    struct buf *text);
 json_t *view_bookmark(const struct view *view, uint64_t revision, bool ends_initial_events);
 /* Narrows `path` to a single object if the field selector names one. */
 void view_narrow(const struct view *view, struct resource_path *path);
 
 /* ---- objects.c: iteration over the objects at a path */
+/* Like `list_item`, for an object that may be text. */
+typedef bool (*list_take)(void *context, struct presented item);
 /* A list position. Iteration resumes after the last key, even if that object was deleted. A zeroed
  * cursor starts at the beginning. */
 struct list_cursor {
@@ -68,13 +80,8 @@ struct list_cursor {
     char after[MODEL_KEY_TEXT_BYTES_MAX];
     bool takes_outline; /* If true, a pod may lack parts of its spec; see `model_outline_parse`. */
     bool omits_pending; /* If true, the pods of workloads are listed only if they have a node. */
-    /* If true, an item may be a JSON string that holds the object's finished text, unless the
-     * object changed after `position` in the change log. */
-    bool takes_text;
-    uint64_t position;
-    /* If `takes_text`, an object in which the kind may keep a few values between slices. Borrowed.
-     */
-    json_t *memo;
+    uint64_t position;  /* The place in the change log whose state is listed, or 0. */
+    list_take take; /* If it is set, a kind may call it instead of `add`, with the same context. */
 };
 /* Takes ownership of `item`, which is NULL if the scanned object is not part of the list. Returns
  * false to pause; the list later resumes with the same item. */
@@ -83,6 +90,8 @@ typedef bool (*list_item)(void *context, json_t *item);
  * position. During each call of `add`, it is the position before that item. */
 bool list_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
                list_item add, void *context);
+bool list_each_presented(struct api *api, const struct resource_path *path,
+                         struct list_cursor *cursor, list_take take, void *context);
 /* Formats the key prefix of the objects at `path`, or the whole key if it has a name. */
 void path_key_prefix(const struct resource_path *path, char text[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Moves the cursor to the start of the next source. */
@@ -91,11 +100,9 @@ static inline void list_next_part(struct list_cursor *cursor)
     cursor->part++;
     cursor->after[0] = '\0';
 }
-bool list_takes_text(const struct api *api, const struct list_cursor *cursor,
-                     const struct model_kind_info *kind, const char *key);
-/* Returns a stored object as an item of a list. */
-json_t *list_present(struct api *api, const struct list_cursor *cursor,
-                     const struct store_object *object, const struct model_kind_info *kind);
+/* Passes on a stored object, and advances the cursor. Returns false to pause. */
+bool list_present(struct api *api, struct list_cursor *cursor, const struct store_object *object,
+                  const struct model_kind_info *kind, list_item add, void *context);
 /* Visits the stored objects of a kind, as clients see them. */
 bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
                   struct list_cursor *cursor, list_item add, void *context);
@@ -127,14 +134,11 @@ json_t *present_parsed(struct api *api, const struct store_object *object,
  * ownership of `item`, which may be shared. */
 json_t *present_diagnostics(struct api_request *request, const struct model_kind_info *kind,
                             json_t *item);
-/* Appends the text of `present_object` up to the brace that closes the metadata, and returns the
- * stored bytes from that brace on. Appends and returns nothing if the metadata needs a tree, or if
- * the object is quarantined or has lost writes. */
-struct bytes present_head(struct api *api, const struct store_object *object,
-                          const struct model_kind_info *kind, struct buf *text);
-/* Returns the text of `present_object` as a JSON string, made by splicing metadata into the stored
- * bytes. Returns NULL if the object needs more than that. */
-json_t *present_spliced(struct api *api, const struct store_object *object,
-                        const struct model_kind_info *kind);
+/* Returns false if `present_diagnostics` adds nothing to this object. */
+bool present_has_diagnostics(struct api_request *request, const struct model_kind_info *kind,
+                             const char *key);
+/* Like `present_object`, but reuses the object's text where that is possible. */
+struct presented present_reusing(struct api *api, const struct store_object *object,
+                                 const struct model_kind_info *kind);
 
 #endif

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "backends/backend.h"
-#include "base/json_text.h"
 #include "changes/changes.h"
 #include "lookup/lookup.h"
 #include "model/custom/object.h"
@@ -86,16 +85,50 @@ bool view_is_plain(const struct view *view)
     return !view->table && !view->partial && view->old_version == NULL;
 }
 
-json_t *view_select(const struct view *view, struct api *api, json_t *item, uint64_t position)
+json_t *view_tree(const struct view *view, struct api *api, struct presented item)
 {
-    if (item != NULL && model_query_can_change(&view->query))
-        changes_remember(api, view->kind, item);
-    if (item != NULL)
-        item = changes_rewind(api, view->kind, item, &view->query, position);
-    if (item != NULL && model_query_matches(&view->query, item))
+    const bool shows_data = !view->table || view->objects;
+    const enum presented_part part = shows_data ? PRESENTED_WHOLE : PRESENTED_UNOPENED;
+    /* The conversion queue also reads the other fields of a custom object. */
+    return presented_tree(
+        api, view->kind, item,
+        view->partial && !view->table && !view->kind->is_custom ? PRESENTED_METADATA : part);
+}
+
+bool view_takes_text(const struct view *view, struct presented item)
+{
+    return item.text != NULL && view_is_plain(view) && !view->kind->sealed;
+}
+
+bool view_matches(const struct view *view, struct presented item)
+{
+    if (item.text != NULL)
+        return model_attributes_match(&view->query, view->kind, item.text->state.attributes);
+    return item.tree != NULL && model_query_matches(&view->query, item.tree);
+}
+
+struct presented view_select(const struct view *view, struct api *api, struct presented item,
+                             uint64_t position)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    buf_auto_t attributes = BUF_INIT;
+    if (!presented_exists(item))
         return item;
-    json_decref(item);
-    return NULL;
+    const char *key = presented_key(view->kind, item, text);
+    if (model_query_can_change(&view->query))
+        changes_remember(api, view->kind, key,
+                         item.text != NULL ? item.text->state
+                                           : render_state(view->kind, item.tree, &attributes));
+    const struct change *latest = changes_latest_after(api, view->kind, key, position);
+    if (latest != NULL) {
+        presented_release(item);
+        item = (struct presented){
+            .tree = changes_rewind(api, view->kind, latest, &view->query, position)};
+    }
+    if (view_matches(view, item))
+        return item;
+    presented_release(item);
+    return (struct presented){.tree = NULL};
 }
 
 /* ---- Tables */
@@ -259,21 +292,26 @@ static void cut_member(struct buf *text, size_t object_offset, const char *key)
     text->size_bytes -= end - begin;
 }
 
-void view_list_item(const struct view *view, struct api *api, json_t *item, struct buf *text)
+bool view_list_item(const struct view *view, struct api *api, struct presented item,
+                    struct buf *text)
 {
     size_t offset = text->size_bytes;
-    if (json_is_string(item)) {
-        buf_append(text, json_text(item), json_string_length(item));
+    if (view_takes_text(view, item)) {
+        rendered_write(item.text, text);
+        presented_release(item);
     } else {
-        item = view_item(view, api, item);
-        model_json_write(item, text);
+        json_t *tree = view_tree(view, api, item);
+        if (tree == NULL)
+            return false;
+        json_auto_t *shown = view_item(view, api, tree);
+        model_json_write(shown, text);
     }
-    json_decref(item);
     /* As in Kubernetes, only the list names the type of built-in objects. */
     if (!view->table && !view->partial && !view->kind->is_custom && !text->overflowed) {
         cut_member(text, offset, "apiVersion");
         cut_member(text, offset, "kind");
     }
+    return true;
 }
 
 json_t *view_bookmark(const struct view *view, uint64_t revision, bool ends_initial_events)

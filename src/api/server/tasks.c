@@ -24,6 +24,7 @@
 #include "events/events.h"
 #include "events/recorder.h"
 #include "history/history_store.h"
+#include "lookup/rendered.h"
 #include "notifications.h"
 #include "pods/lost_pods.h"
 #include "pods/missing_versions.h"
@@ -95,6 +96,7 @@ void api_free(struct api *api)
     keyset_fini(&api->endpoints);
     wire_arena_fini(&api->arena);
     remainders_free(api);
+    rendered_cache_free(api);
     rbac_index_close(api);
     missing_versions_free(api);
     lost_pods_free(api);
@@ -141,6 +143,7 @@ static const struct {
     {definitions_tick, definitions_deadline},
     {webhooks_tick, webhooks_deadline},
     {remainders_tick, remainders_deadline},
+    {rendered_cache_tick, NULL},
     {watches_tick, watches_deadline},
 };
 

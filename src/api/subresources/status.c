@@ -432,7 +432,7 @@ static bool respond_written(struct write *write)
         copy_metadata(response, object);
     if (strcmp(field_text(object, "metadata.uid"), field_text(response, "metadata.uid")) == 0)
         (void)json_object_set(response, "metadata", json_object_get(object, "metadata"));
-    changes_served(request, request->subject.kind, response);
+    changes_served(request, request->subject.kind, (struct presented){.tree = response});
     respond_json(request, 200, response);
     return true;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "changes/notes.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
@@ -70,18 +71,31 @@ void watch_take_item(void *state, unsigned tag, json_t *item, bool matches)
         send_item(watch, !stays ? CHANGE_DELETED : matched ? CHANGE_MODIFIED : CHANGE_ADDED, item);
 }
 
-void watch_send_item(struct watch *watch, enum change_type type, json_t *item)
+static void queue_item(struct watch *watch, enum change_type type, json_t *item)
 {
     const bool is_unexamined = !watch->begun || watch->position < watch->unexamined;
     conversion_queue_push(watch->queue, type | (is_unexamined ? TAG_MAY_HAVE_MATCHED : 0U), item);
 }
 
-void watch_examine_item(struct watch *watch, json_t *item)
+void watch_send_existing(struct watch *watch, enum change_type type, struct presented item)
+{
+    buf_auto_t text = BUF_INIT;
+    if (!view_takes_text(&watch->view, item) || conversion_queue_is_active(watch->queue)) {
+        queue_item(watch, type, view_tree(&watch->view, watch->request->api, item));
+        return;
+    }
+    rendered_write(item.text, &text);
+    presented_release(item);
+    send_event(watch, type_names[type], bytes_of_buf(&text), NULL);
+}
+
+void watch_examine_item(struct watch *watch, struct presented item)
 {
     if (conversion_queue_selects(watch->queue))
-        conversion_queue_push(watch->queue, TAG_IS_SILENT, item);
+        conversion_queue_push(watch->queue, TAG_IS_SILENT,
+                              view_tree(&watch->view, watch->request->api, item));
     else
-        json_decref(item);
+        presented_release(item);
 }
 
 void watch_send_error(struct watch *watch, json_t *status)
@@ -126,13 +140,14 @@ static void send_logged(struct watch *watch, enum change_type type, const struct
 {
     struct api *api = watch->request->api;
     const struct model_kind_info *kind = watch->path.kind;
+    buf_auto_t opened = BUF_INIT;
     if (type == CHANGE_DELETED && change->type != CHANGE_DELETED)
-        watch_send_item(watch, type, render_unselected(api, kind, change));
-    else if (kind->sealed || !view_is_plain(&watch->view) ||
-             conversion_queue_is_active(watch->queue) || is_in_other_version(kind, change->text))
-        watch_send_item(watch, type, render_object(api, kind, change));
+        queue_item(watch, type, render_unselected(api, kind, change));
+    else if (!view_is_plain(&watch->view) || conversion_queue_is_active(watch->queue) ||
+             is_in_other_version(kind, change->text))
+        queue_item(watch, type, render_object(api, kind, change));
     else
-        send_event(watch, type_names[type], change->text, NULL);
+        send_event(watch, type_names[type], render_text(api, kind, change, &opened), NULL);
 }
 
 /* ---- Selecting */

@@ -2,10 +2,8 @@
 #include "base/hash.h"
 #include "kinds/endpoints.h"
 #include "kinds/kinds.h"
-#include "model/encoding/json_field.h"
 #include "render.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* Time for rendering in one event loop iteration. */
@@ -151,12 +149,12 @@ uint64_t changes_client(const struct api_request *request)
 }
 
 void changes_served(struct api_request *request, const struct model_kind_info *kind,
-                    const json_t *item)
+                    struct presented item)
 {
     struct api *api = request->api;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const char *key = note_key_of(kind, item, text);
-    uint64_t revision = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10);
+    const char *key = presented_key(kind, item, text);
+    uint64_t revision = presented_revision(item);
     changes_render(api, note_find(api->changes, key));
     const struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
     struct change *change = object != NULL ? object->latest : NULL;

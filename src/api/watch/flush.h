@@ -3,6 +3,7 @@
 #define SHOAL_API_WATCH_FLUSH_H
 
 #include "changes/notes.h"
+#include "lookup/rendered.h"
 
 /* Logs the reported changes, as far as the time budget allows. Returns false if there were
  * none. */
@@ -24,6 +25,6 @@ uint64_t changes_client(const struct api_request *request);
 /* Records that `item` is the response to a write or a GET, so that the client can start a watch
  * from its version. */
 void changes_served(struct api_request *request, const struct model_kind_info *kind,
-                    const json_t *item);
+                    struct presented item);
 
 #endif

@@ -9,10 +9,8 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
-#include "base/json_text.h"
 #include "changes/notes.h"
 #include "flush.h"
-#include "model/encoding/json_slice.h"
 
 /* The number of objects that are verified between two looks at the clock. */
 #define VERIFIED_PER_LOOK 256
@@ -24,7 +22,7 @@ struct slice {
     const struct resource_path *path;
     const struct view *view;
     struct list_cursor *cursor;
-    list_item add;
+    list_take add;
     void *context;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct note *waiting; /* The report of the object at which the scan stopped, or NULL. */
@@ -73,30 +71,12 @@ static bool choose_position(struct slice *slice)
     return is_logged;
 }
 
-/* Returns the key of an item, which may be text, or "" if it has none. */
-static const char *key_of_item(const struct model_kind_info *kind, const json_t *item,
-                               char text[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    char namespace_name[MODEL_KEY_TEXT_BYTES_MAX] = "";
-    struct model_key key;
-    if (!json_is_string(item))
-        return note_key_of(kind, item, text);
-    const struct bytes metadata = slice_member(
-        (struct bytes){(const uint8_t *)json_text(item), json_string_length(item)}, "metadata");
-    (void)slice_text(slice_member(metadata, "namespace"), namespace_name, sizeof(namespace_name));
-    return slice_text(slice_member(metadata, "name"), text, MODEL_KEY_TEXT_BYTES_MAX) &&
-                   model_key_of(&key, kind, namespace_name, text)
-               ? model_key_format(&key, text)
-               : "";
-}
-
 /* Passes an object on as it was at the position. Takes ownership of `item`. */
-static bool pass_selected(struct slice *slice, const char *key, json_t *item)
+static bool pass_selected(struct slice *slice, const char *key, struct presented item)
 {
     const uint64_t hash = note_key_hash(slice->api, key);
-    if (!json_is_string(item))
-        item = view_select(slice->view, slice->api, item, slice->cursor->position);
-    const bool is_selected = item != NULL;
+    item = view_select(slice->view, slice->api, item, slice->cursor->position);
+    const bool is_selected = presented_exists(item);
     if (!slice->add(slice->context, item))
         return false;
     keyset_set(&slice->snapshot->seen, hash, true);
@@ -105,14 +85,14 @@ static bool pass_selected(struct slice *slice, const char *key, json_t *item)
     return true;
 }
 
-static bool visit_logged(void *context, json_t *item)
+static bool visit_logged(void *context, struct presented item)
 {
     struct slice *slice = context;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const char *key = item != NULL ? key_of_item(slice->path->kind, item, text) : "";
+    const char *key = presented_key(slice->path->kind, item, text);
     slice->waiting = note_find(slice->api->changes, key);
     if (slice->waiting != NULL) {
-        json_decref(item);
+        presented_release(item);
         return false;
     }
     return pass_selected(slice, key, item);
@@ -121,7 +101,7 @@ static bool visit_logged(void *context, json_t *item)
 /* Renders between two iterations, because both use the API's arena and caches. */
 static bool scan(struct slice *slice)
 {
-    while (!list_each(slice->api, slice->path, slice->cursor, visit_logged, slice)) {
+    while (!list_each_presented(slice->api, slice->path, slice->cursor, visit_logged, slice)) {
         if (slice->waiting == NULL)
             return false;
         changes_render(slice->api, slice->waiting);
@@ -141,7 +121,8 @@ static bool restore(struct slice *slice)
         const bool is_first = change->older == NULL || change->older->position <= cursor->position;
         if (!is_first || change->type == CHANGE_ADDED || !is_missing(slice, change->object->key))
             continue;
-        if (!pass_selected(slice, change->object->key, render_object(slice->api, kind, change)))
+        if (!pass_selected(slice, change->object->key,
+                           (struct presented){.tree = render_object(slice->api, kind, change)}))
             return false;
         /* A continue token needs a distinct cursor for each item. These follow all keys. */
         (void)snprintf(cursor->after, sizeof(cursor->after), "~%" PRIu64, change->position);
@@ -237,7 +218,7 @@ void snapshot_fini(struct snapshot *snapshot)
 }
 
 bool snapshot_each(struct api *api, struct snapshot *snapshot, const struct resource_path *path,
-                   const struct view *view, struct list_cursor *cursor, list_item add,
+                   const struct view *view, struct list_cursor *cursor, list_take add,
                    void *context)
 {
     static bool (*const stages[SNAPSHOT_DONE])(struct slice *slice) = {

@@ -29,9 +29,10 @@ struct snapshot {
 
 void snapshot_fini(struct snapshot *snapshot);
 
-/* Like `list_each`, but it applies `view_select`, and can also pause when its time is up. */
+/* Like `list_each_presented`, but it applies `view_select`, and can also pause when its time is up.
+ */
 bool snapshot_each(struct api *api, struct snapshot *snapshot, const struct resource_path *path,
-                   const struct view *view, struct list_cursor *cursor, list_item add,
+                   const struct view *view, struct list_cursor *cursor, list_take add,
                    void *context);
 /* Returns true if a snapshot of the objects with this key prefix at `position` is disputed. */
 bool snapshot_is_disputed(const struct api *api, const char *prefix, uint64_t position);

@@ -3,7 +3,6 @@
  * itself: a client that falls behind the log gets 410 Expired. */
 #include "watch.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "auth/authorize.h"
@@ -12,7 +11,6 @@
 #include "changes/changes.h"
 #include "custom/definitions.h"
 #include "flush.h"
-#include "model/encoding/json_field.h"
 #include "request/upgrade.h"
 #include "shoal/majority.h"
 #include "watches.h"
@@ -76,24 +74,24 @@ static void send_due_bookmark(struct watch *watch, boot_ms_t boot_ms)
 
 /* ---- Existing objects */
 
-static bool visit_existing(void *context, json_t *item)
+static bool visit_existing(void *context, struct presented item)
 {
     struct watch *watch = context;
     struct api *api = watch->request->api;
     if (watch->taken && (is_full(watch) || !work_has_budget(api))) {
-        json_decref(item);
+        presented_release(item);
         return false;
     }
     watch->taken = true;
     if (watch->start == WATCH_SENDS_NOTHING)
         item = view_select(&watch->view, api, item, watch->cursor.position);
-    if (item != NULL && watch->start == WATCH_SENDS_NOTHING)
+    if (presented_exists(item) && watch->start == WATCH_SENDS_NOTHING)
         watch_examine_item(watch, item);
-    if (item == NULL || watch->start == WATCH_SENDS_NOTHING)
+    if (!presented_exists(item) || watch->start == WATCH_SENDS_NOTHING)
         return true;
-    watch->last_initial_revision = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10);
-    watch_send_item(watch, watch->start == WATCH_SENDS_ADDED ? CHANGE_ADDED : CHANGE_MODIFIED,
-                    item);
+    watch->last_initial_revision = presented_revision(item);
+    watch_send_existing(watch, watch->start == WATCH_SENDS_ADDED ? CHANGE_ADDED : CHANGE_MODIFIED,
+                        item);
     return true;
 }
 
@@ -104,7 +102,7 @@ static bool visit_all_existing(struct watch *watch)
     if (watch->start == WATCH_SENDS_NOTHING)
         return !(model_query_can_change(&watch->view.query) ||
                  conversion_queue_selects(watch->queue)) ||
-               list_each(api, &watch->path, &watch->cursor, visit_existing, watch);
+               list_each_presented(api, &watch->path, &watch->cursor, visit_existing, watch);
     const bool is_done = snapshot_each(api, &watch->snapshot, &watch->path, &watch->view,
                                        &watch->cursor, visit_existing, watch);
     /* The position 0 has expired. */
@@ -150,17 +148,13 @@ static void on_converted(void *state, const char *failure)
 
 /* ---- Starting a watch */
 
-static bool count_member(void *context, const struct core_member *member)
-{
-    (void)member;
-    return ++*(size_t *)context < 2;
-}
-
 static bool has_peers(const struct api *api)
 {
     size_t count = 0;
-    core_each_member(api->host.core, count_member, &count);
-    return count > 1;
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        if (++count > 1)
+            return true;
+    return false;
 }
 
 static struct watch *watch_new(struct api_request *request, const struct resource_path *path,

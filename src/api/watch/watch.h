@@ -50,9 +50,9 @@ bool watch_covers(const struct watch *watch, const char *key);
 /* Sends the event, if any, that a change means for this watch. */
 void watch_send_change(struct watch *watch, const struct change *change);
 /* Sends an object in the client's format. Takes ownership of `item`. */
-void watch_send_item(struct watch *watch, enum change_type type, json_t *item);
+void watch_send_existing(struct watch *watch, enum change_type type, struct presented item);
 /* Records whether an object matches, and sends nothing. Takes ownership of `item`. */
-void watch_examine_item(struct watch *watch, json_t *item);
+void watch_examine_item(struct watch *watch, struct presented item);
 /* The `take` function of the watch's queue. */
 void watch_take_item(void *state, unsigned tag, json_t *item, bool matches);
 void watch_send_error(struct watch *watch, json_t *status); /* Takes ownership of `status`. */

@@ -57,7 +57,8 @@ static void show(struct collection *collection, json_t *item)
     }
     if (collection->shown_count++ > 0)
         buf_append_byte(&collection->response, ',');
-    view_list_item(&collection->view, collection->api, json_incref(item), &collection->response);
+    (void)view_list_item(&collection->view, collection->api,
+                         (struct presented){.tree = json_incref(item)}, &collection->response);
 }
 
 static void respond_list(struct collection *collection)
@@ -95,19 +96,22 @@ static bool is_batch_full(const struct collection *collection)
            conversion_queue_is_full(collection->queue);
 }
 
-static bool choose(void *context, json_t *item)
+static bool choose(void *context, struct presented item)
 {
     struct collection *collection = context;
     if (is_batch_full(collection) || (collection->scanned && !work_has_budget(collection->api))) {
-        json_decref(item);
+        presented_release(item);
         return false;
     }
     collection->scanned = true;
-    if (item != NULL && model_query_matches(&collection->view.query, item)) {
-        collection->queued_count++;
-        conversion_queue_push(collection->queue, 0, json_incref(item));
+    if (!view_matches(&collection->view, item)) {
+        presented_release(item);
+        return true;
     }
-    json_decref(item);
+    collection->queued_count++;
+    conversion_queue_push(
+        collection->queue, 0,
+        presented_tree(collection->api, collection->path.kind, item, PRESENTED_WHOLE));
     return true;
 }
 
@@ -240,8 +244,8 @@ static void proceed(void *state)
     struct collection *collection = state;
     collection->scanned = false;
     if (!collection->listed)
-        collection->listed =
-            list_each(collection->api, &collection->path, &collection->cursor, choose, collection);
+        collection->listed = list_each_presented(collection->api, &collection->path,
+                                                 &collection->cursor, choose, collection);
     if (!conversion_queue_is_empty(collection->queue) && !collection->listed &&
         !is_batch_full(collection)) {
         request_yield(collection->request, proceed);

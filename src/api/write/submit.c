@@ -88,7 +88,7 @@ static void respond_object(const struct write *write, const struct store_object 
     if (!dry_run && !deletes)
         quarantine_warn(write->request, json);
     if (!dry_run)
-        changes_served(write->request, write->path.kind, json);
+        changes_served(write->request, write->path.kind, (struct presented){.tree = json});
     /* In Kubernetes, a controller raises the number later. Terraform fails if a write does. */
     if (write->revision_before != 0)
         (void)json_object_set_new(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_REVISION,

@@ -225,6 +225,9 @@ START_TEST(a_remainder_keeps_secrets_encrypted)
     again("GET", SECRETS "?limit=1", NULL, 200);
     const struct buf *data = &TAILQ_FIRST(&rig.api->remainders)->data;
     ck_assert_ptr_null(memmem(data->data, data->size_bytes, "aHVudGVy", 8));
+    buf_auto_t shared = BUF_INIT;
+    rendered_write(TAILQ_FIRST(&rig.api->remainders)->items[0].shared, &shared);
+    ck_assert_ptr_null(strstr(buf_text(&shared), "aHVudGVy"));
     (void)snprintf(url, sizeof(url), SECRETS "?continue=%s", at(&response, "metadata.continue"));
     again("GET", url, NULL, 200);
     ck_assert_str_eq(field_text(item(0), "data.k"), "aHVudGVy");
