@@ -11,21 +11,16 @@
 
 /* ---- Reading */
 
-static bool add_ban(void *context, const struct store_object *object)
-{
-    json_t *items = context;
-    json_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
-    if (item == NULL)
-        return true;
-    (void)json_object_set_new(item, "since", present_time(object->version.hlc >> 16));
-    (void)json_array_append_new(items, item);
-    return true;
-}
-
 void bans_list(struct api_request *request)
 {
     json_t *items = json_array();
-    core_each_object(request->api->host.core, CORE_BAN_PREFIX, add_ban, items);
+    CORE_OBJECTS_FOREACH (object, request->api->host.core, CORE_BAN_PREFIX) {
+        json_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
+        if (item == NULL)
+            continue;
+        (void)json_object_set_new(item, "since", present_time(object->version.hlc >> 16));
+        (void)json_array_append_new(items, item);
+    }
     respond_json(request, 200, json_pack("{s:s, s:o}", "kind", "BanList", "items", items));
 }
 
@@ -40,27 +35,24 @@ struct search {
     bool is_current; /* `node` has not left, and has not been banned or removed. */
 };
 
-static bool match_member(void *context, const struct core_member *member)
+static void match_member(struct search *search, const struct core_member *member)
 {
-    struct search *search = context;
     const struct wire_member *record = member->record;
     if (!bytes_equal_string(record->name, search->text) && member->node != search->id)
-        return true;
+        return;
     /* A name that has been reused means the node that has it now. */
     const bool is_current = member->status != CORE_MEMBER_LEFT;
     if (search->is_current && !is_current)
-        return true;
+        return;
     search->count = is_current == search->is_current ? search->count + 1 : 1;
     search->is_current = is_current;
     search->node = member->node;
     (void)snprintf(search->name, sizeof(search->name), "%.*s", (int)record->name.size_bytes,
                    (const char *)record->name.data);
-    return true;
 }
 
-static bool match_ban(void *context, const struct store_object *object)
+static void match_ban(struct search *search, const struct store_object *object)
 {
-    struct search *search = context;
     json_auto_t *item = model_stored_parse(object->body.data, object->body.size_bytes);
     const char *name = json_string_value(json_object_get(item, "name"));
     uint64_t node = core_ban_node(object->key);
@@ -69,7 +61,6 @@ static bool match_ban(void *context, const struct store_object *object)
         search->node = node;
         (void)snprintf(search->name, sizeof(search->name), "%s", name != NULL ? name : "");
     }
-    return true;
 }
 
 /* Searches the members and the bans, and the second only if the first has no match. Sends an error
@@ -85,11 +76,14 @@ static bool find(struct api_request *request, const char *text, bool bans_first,
     if (end != NULL && *end != '\0')
         ret_search->id = 0;
     if (!bans_first)
-        core_each_member(core, match_member, ret_search);
+        CORE_MEMBERS_FOREACH (member, core)
+            match_member(ret_search, member);
     if (ret_search->count == 0)
-        core_each_object(core, CORE_BAN_PREFIX, match_ban, ret_search);
+        CORE_OBJECTS_FOREACH (object, core, CORE_BAN_PREFIX)
+            match_ban(ret_search, object);
     if (ret_search->count == 0 && bans_first)
-        core_each_member(core, match_member, ret_search);
+        CORE_MEMBERS_FOREACH (member, core)
+            match_member(ret_search, member);
     if (ret_search->count == 1)
         return true;
     if (ret_search->count == 0)

@@ -54,11 +54,11 @@ static json_t *load(const struct store_object *object)
 static json_t *find(struct api *api, const char *name)
 {
     char key[ACCESS_KEY_BYTES];
-    struct store_object object;
     if (strlen(name) > ACCESS_NAME_CHARS_MAX)
         return NULL;
     set_key(name, key);
-    return core_object(api->host.core, key, &object) ? load(&object) : NULL;
+    const struct store_object *object = core_get(api->host.core, key);
+    return object != NULL ? load(object) : NULL;
 }
 
 wall_ms_t credentials_expiry(const json_t *credential)
@@ -114,32 +114,20 @@ static json_t *present(struct api *api, const char *name, json_t *stored)
         "expired", (int)(credentials_expiry(credential) <= api_now(api).wall_ms));
 }
 
-struct listing {
-    const struct api_request *request;
-    json_t *items;
-};
-
-static bool add_item(void *context, const struct store_object *object)
-{
-    struct listing *listing = context;
-    json_auto_t *credential = load(object);
-    if (credential != NULL &&
-        credentials_may_manage(&listing->request->user, text_of(credential, "namespace")))
-        (void)json_array_append_new(
-            listing->items,
-            present(listing->request->api, object->key + strlen(ACCESS_PREFIX), credential));
-    return true;
-}
-
 void credentials_list(struct api_request *request)
 {
     struct api *api = request->api;
-    struct listing listing = {.request = request, .items = json_array()};
-    core_each_object(api->host.core, ACCESS_PREFIX, add_item, &listing);
-    respond_json(
-        request, 200,
-        json_pack("{s:s, s:o, s:o*}", "kind", "CredentialList", "items", listing.items, "trusted",
-                  access_is_owner(&request->user) ? trusted_list(api, listing.items) : NULL));
+    json_t *items = json_array();
+    CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX) {
+        json_auto_t *credential = load(object);
+        if (credential != NULL &&
+            credentials_may_manage(&request->user, text_of(credential, "namespace")))
+            (void)json_array_append_new(
+                items, present(request->api, object->key + strlen(ACCESS_PREFIX), credential));
+    }
+    respond_json(request, 200,
+                 json_pack("{s:s, s:o, s:o*}", "kind", "CredentialList", "items", items, "trusted",
+                           access_is_owner(&request->user) ? trusted_list(api, items) : NULL));
 }
 
 /* ---- Writing */
@@ -218,14 +206,6 @@ static void issue_token(struct api_request *request, enum core_verb verb, const 
 
 /* ---- Removing expired credentials */
 
-struct expired {
-    struct api *api;
-    char keys[EXPIRED_AT_ONCE][ACCESS_KEY_BYTES];
-    size_t count, all_count;
-    const char *namespace_name;
-    struct share_usage share; /* Among the credentials that belong to a namespace. */
-};
-
 /* Returns true if the credential expired long ago, and may be deleted. That ends the tokens that it
  * has created. The service account tokens among them are not known, so a cluster administrator's
  * credential always stays. */
@@ -238,32 +218,29 @@ static bool is_obsolete(struct api *api, const char *name, const json_t *credent
            !access_has_dependents(api, &ids);
 }
 
-static bool note_expired(void *context, const struct store_object *object)
-{
-    struct expired *expired = context;
-    json_auto_t *credential = load(object);
-    const char *namespace_name = text_of(credential, "namespace");
-    expired->all_count++;
-    if (namespace_name[0] != '\0')
-        share_count(&expired->share, strcmp(namespace_name, expired->namespace_name) == 0);
-    if (expired->count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
-        is_obsolete(expired->api, object->key + strlen(ACCESS_PREFIX), credential))
-        (void)snprintf(expired->keys[expired->count++], ACCESS_KEY_BYTES, "%s", object->key);
-    return true;
-}
-
 /* Deletes a few long-expired credentials. Returns true if the user may create another one. */
 static bool make_room(const struct api_request *request)
 {
     struct api *api = request->api;
-    struct expired expired = {.api = api, .namespace_name = request->user.namespace_name};
-    core_each_object(api->host.core, ACCESS_PREFIX, note_expired, &expired);
-    for (size_t i = 0; i < expired.count; i++) {
-        const struct core_request removal = {.verb = CORE_DELETE, .key = expired.keys[i]};
+    char keys[EXPIRED_AT_ONCE][ACCESS_KEY_BYTES];
+    size_t count = 0, all_count = 0;
+    struct share_usage share = {0}; /* Among the credentials that belong to a namespace. */
+    CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX) {
+        json_auto_t *credential = load(object);
+        const char *namespace_name = text_of(credential, "namespace");
+        all_count++;
+        if (namespace_name[0] != '\0')
+            share_count(&share, strcmp(namespace_name, request->user.namespace_name) == 0);
+        if (count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
+            is_obsolete(api, object->key + strlen(ACCESS_PREFIX), credential))
+            (void)snprintf(keys[count++], ACCESS_KEY_BYTES, "%s", object->key);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct core_request removal = {.verb = CORE_DELETE, .key = keys[i]};
         api->host.submit(api->host.context, &removal, pending_ignore_reply, NULL);
     }
-    return expired.all_count < CREDENTIALS_MAX &&
-           (access_is_owner(&request->user) || share_allows(SHARED_CREDENTIALS, expired.share, 1));
+    return all_count < CREDENTIALS_MAX &&
+           (access_is_owner(&request->user) || share_allows(SHARED_CREDENTIALS, share, 1));
 }
 
 /* ---- Handlers */
@@ -413,15 +390,14 @@ struct revocation {
     json_t *remaining; /* Those that the user created, and that have only the tokens of others. */
 };
 
-static bool note_dependent(void *context, const struct store_object *object)
+static void note_dependent(struct revocation *revocation, const struct store_object *object)
 {
-    struct revocation *revocation = context;
     const struct api_request *request = revocation->request;
     const char *name = object->key + strlen(ACCESS_PREFIX);
     json_auto_t *stored = load(object);
     if (strcmp(name, revocation->name) == 0 ||
         !credentials_may_manage(&request->user, text_of(stored, "namespace")))
-        return true;
+        return;
     json_auto_t *before = without_revoked(request->api, stored, NULL);
     json_auto_t *after = without_revoked(request->api, stored, &revocation->ids);
     if (!json_equal(before, after))
@@ -432,7 +408,6 @@ static bool note_dependent(void *context, const struct store_object *object)
     else if (strcmp(text_of(stored, "by"), revocation->name) == 0 ||
              strcmp(text_of(stored, "by"), revocation->user) == 0)
         (void)json_array_append_new(revocation->remaining, json_string(name));
-    return true;
 }
 
 /* Returns the effects of a revocation, or responds with 404 and returns NULL. It covers both the
@@ -463,7 +438,8 @@ static json_t *plan_revocation(struct api_request *request)
         (void)json_object_update_new(
             plan, json_pack("{s:s, s:s}", "user", buf_text(&user), "alias", buf_text(&alias)));
     }
-    core_each_object(api->host.core, ACCESS_PREFIX, note_dependent, &revocation);
+    CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX)
+        note_dependent(&revocation, object);
     (void)json_object_update_new(plan,
                                  json_pack("{s:o, s:o, s:o}", "ended", revocation.ended, "reduced",
                                            revocation.reduced, "remaining", revocation.remaining));
@@ -584,19 +560,17 @@ void credentials_restore(struct api_request *request)
 
 /* ---- Server addresses and CA certificate for kubeconfig files */
 
-static bool add_server(void *context, const struct core_member *member)
+static void add_server(json_t *servers, const struct core_member *member)
 {
-    json_t *servers = context;
     const struct wire_member *record = member->record;
     char text[ADDRESS_TEXT_BYTES_MAX];
     if (member->banned || member->status == CORE_MEMBER_LEFT || record->api_port == 0)
-        return true;
+        return;
     struct address address = {.port = record->api_port};
     memcpy(address.ip, record->address.ip, sizeof(address.ip));
     (void)json_array_append_new(
         servers, json_pack("{s:o, s:s, s:b}", "name", present_text(record->name), "address",
                            address_format(&address, text), "self", (int)member->self));
-    return true;
 }
 
 void servers_handle(struct api_request *request)
@@ -604,7 +578,8 @@ void servers_handle(struct api_request *request)
     struct api *api = request->api;
     buf_auto_t authority = BUF_INIT;
     json_t *servers = json_array();
-    core_each_member(api->host.core, add_server, servers);
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        add_server(servers, member);
     if (!api->host.node->authority(api->host.context, &authority)) {
         respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "this node has no certificate yet: it is waiting for the cluster key");

@@ -40,10 +40,9 @@ bool entry_is_known(const struct api_request *request, const char *type, const j
     const struct api_host *host = &request->api->host;
     const char *cluster = field_text(entry, "cluster");
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object record;
     return string_has_prefix(host->cluster_id, cluster) ||
-           core_object(host->core, record_key(cluster, type, request->name, key), &record) ||
-           core_object(host->core, record_key(host->cluster_id, type, request->name, key), &record);
+           core_get(host->core, record_key(cluster, type, request->name, key)) != NULL ||
+           core_get(host->core, record_key(host->cluster_id, type, request->name, key)) != NULL;
 }
 
 void entry_record(struct api_request *request, const char *type, const json_t *entry,

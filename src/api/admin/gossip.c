@@ -20,11 +20,6 @@ static json_t *id_of(uint64_t node)
     return json_string(id);
 }
 
-struct members {
-    struct api *api;
-    json_t *items;
-};
-
 /* Adds the elapsed time, unless `at_boot_ms` is 0, which means never. */
 static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_ms_t at_boot_ms)
 {
@@ -32,12 +27,11 @@ static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_
         (void)json_object_set_new(json, name, json_integer((json_int_t)(now_boot_ms - at_boot_ms)));
 }
 
-static bool add_member(void *context, const struct core_member *member)
+static void add_member(struct api *api, json_t *items, const struct core_member *member)
 {
-    struct members *members = context;
     struct address address = {.port = 1};
     char text[ADDRESS_TEXT_BYTES_MAX] = "";
-    boot_ms_t now_boot_ms = api_now(members->api).boot_ms;
+    boot_ms_t now_boot_ms = api_now(api).boot_ms;
     json_t *accusers = json_array();
     for (size_t i = 0; i < member->accusers_count; i++)
         (void)json_array_append_new(accusers, id_of(member->accusers[i]));
@@ -58,7 +52,7 @@ static bool add_member(void *context, const struct core_member *member)
     add_ago(json, "lastHeardMsAgo", now_boot_ms, member->last_heard_boot_ms);
     add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
     add_ago(json, "digestDiffersMsAgo", now_boot_ms, member->digest_differs_boot_ms);
-    wall_ms_t now_wall_ms = api_now(members->api).wall_ms;
+    wall_ms_t now_wall_ms = api_now(api).wall_ms;
     wall_ms_t newest_wall_ms = member->records_seq >> 16; /* `records_seq` is an HLC timestamp. */
     if (newest_wall_ms > 0)
         add_ago(json, "newestRecordMsAgo",
@@ -66,8 +60,7 @@ static bool add_member(void *context, const struct core_member *member)
     (void)json_object_set_new(json, "evictable", json_boolean(member->evictable));
     if (member->name_shared)
         (void)json_object_set_new(json, "nameShared", json_true());
-    (void)json_array_append_new(members->items, json);
-    return true;
+    (void)json_array_append_new(items, json);
 }
 
 static void add_counter(void *user, const struct api_counter *counter)
@@ -173,11 +166,12 @@ void gossip_handle(struct api_request *request)
     struct api *api = request->api;
     const struct api_host *host = &api->host;
     struct core_stats stats;
-    struct members members = {.api = api, .items = json_array()};
+    json_t *members = json_array();
     json_t *net = json_object(), *keys = json_array();
     char digest[17], view[17];
     core_stats(host->core, &stats);
-    core_each_member(host->core, add_member, &members);
+    CORE_MEMBERS_FOREACH (member, host->core)
+        add_member(api, members, member);
     host->metrics->each_counter(host->context, add_counter, net);
     host->keys->each(host->context, add_key, keys);
     (void)snprintf(digest, sizeof(digest), "%016" PRIx64, stats.digest_root);
@@ -189,7 +183,7 @@ void gossip_handle(struct api_request *request)
                   "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
                   "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
                   "failoverPaused", (int)stats.holding, "synced", (int)core_synced(host->core),
-                  "hasState", (int)core_has_synchronized(host->core), "members", members.items,
+                  "hasState", (int)core_has_synchronized(host->core), "members", members,
                   "protocol", protocol_of(&stats), "net", net, "rejected",
                   rejected_of(host, &stats), "keys", keys, "clock", clock_of(host->core), "limits",
                   limits_of(host), "backup", offsite_summary(api), "shimOutdated",

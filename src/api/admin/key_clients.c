@@ -36,9 +36,8 @@ static void add_key_client(struct key_clients *clients, const char *kind,
 
 /* ---- Stored objects */
 
-static bool add_old_credential(void *context, const struct store_object *object)
+static void add_old_credential(struct key_clients *clients, const struct store_object *object)
 {
-    struct key_clients *clients = context;
     json_auto_t *credential = model_stored_parse(object->body.data, object->body.size_bytes);
     const wall_ms_t ttl_ms = (wall_ms_t)field_number(credential, "ttl", 0) * 1000;
     size_t count = 0, old_count = 0;
@@ -53,13 +52,11 @@ static bool add_old_credential(void *context, const struct store_object *object)
             clients, "Credential", field_text(credential, "namespace"),
             object->key + strlen(ACCESS_PREFIX),
             json_sprintf("%zu of its %zu tokens came with only the old CA", old_count, count));
-    return true;
 }
 
-static bool add_old_secret(void *context, const struct store_object *object)
+static void add_old_secret(struct key_clients *clients, const struct store_object *object)
 {
     static const char wanted[] = "kubernetes.io/service-account-token";
-    struct key_clients *clients = context;
     struct model_key key;
     char type[sizeof(wanted)];
     if (object->created_wall_ms <= clients->used_wall_ms &&
@@ -67,7 +64,6 @@ static bool add_old_secret(void *context, const struct store_object *object)
         strcmp(type, wanted) == 0 && model_key_parse(object->key, &key))
         add_key_client(clients, "Secret", key.namespace_name, key.name,
                        json_string("holds an old token; delete it and create it again"));
-    return true;
 }
 
 /* ---- The clients that the nodes have seen */
@@ -111,13 +107,6 @@ static void merge_seen_clients(void *state, const json_t *response)
 
 /* ---- Handlers */
 
-static bool count_client_node(void *context, const struct core_member *member)
-{
-    struct key_clients *clients = context;
-    clients->nodes_count += !member->banned && member->status != CORE_MEMBER_LEFT;
-    return true;
-}
-
 static void respond_key_clients(void *state, struct api_request *request)
 {
     struct key_clients clients = {.api = request->api, .items = json_array()};
@@ -127,10 +116,12 @@ static void respond_key_clients(void *state, struct api_request *request)
     core_authority_keys(core, &authorities);
     if (authorities.count > 1) {
         clients.used_wall_ms = authorities.keys[0].changed >> 16;
-        core_each_member(core, count_client_node, &clients);
-        core_each_object(core, ACCESS_PREFIX, add_old_credential, &clients);
-        core_each_object(core, model_key_prefix(&model_kind_secret, NULL, prefix), add_old_secret,
-                         &clients);
+        CORE_MEMBERS_FOREACH (member, core)
+            clients.nodes_count += !member->banned && member->status != CORE_MEMBER_LEFT;
+        CORE_OBJECTS_FOREACH (object, core, ACCESS_PREFIX)
+            add_old_credential(&clients, object);
+        CORE_OBJECTS_FOREACH (object, core, model_key_prefix(&model_kind_secret, NULL, prefix))
+            add_old_secret(&clients, object);
         JSON_OBJECT_FOREACH (key, seen, json_object_get(state, "clients"))
             add_seen_client(&clients, seen);
     }

@@ -3,6 +3,7 @@
 
 #include "admin.h"
 #include "api/host/keys.h"
+#include "base/minmax.h"
 #include "model/object/harm.h"
 #include "shoal/authority_keys.h"
 
@@ -36,16 +37,15 @@ static bool holds(const struct wire_member *record, uint64_t fingerprint)
     return false;
 }
 
-static bool add_holder(void *context, const struct core_member *member)
+static void add_holder(struct ring_view *view, const struct core_member *member)
 {
-    struct ring_view *view = context;
     const struct wire_member *record = member->record;
     bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
     if (member->banned || member->status == CORE_MEMBER_LEFT)
-        return true;
+        return;
     if (!is_live) {
         (void)json_array_append_new(view->unreachable, present_text(record->name));
-        return true;
+        return;
     }
     view->settled = view->settled && record->keys_count == view->keys_count;
     for (size_t i = 0; i < view->keys_count; i++) {
@@ -57,7 +57,6 @@ static bool add_holder(void *context, const struct core_member *member)
             (void)json_array_append_new(view->sealing[i], present_text(record->name));
         view->settled = view->settled && i < record->keys_count && record->keys[i] == fingerprint;
     }
-    return true;
 }
 
 /* Returns the number of CAs, and for how long the newest signing key has been in use. */
@@ -80,7 +79,8 @@ static json_t *present_ring(struct api *api)
     struct ring_view view = {.api = api, .unreachable = json_array(), .settled = true};
     json_t *keys = json_array();
     core_each_key(core, add_key, &view);
-    core_each_member(core, add_holder, &view);
+    CORE_MEMBERS_FOREACH (member, core)
+        add_holder(&view, member);
     for (size_t i = 0; i < view.keys_count; i++)
         (void)json_array_append_new(
             keys,
@@ -135,21 +135,14 @@ static void submit(struct api_request *request, const struct core_request *core_
 
 /* ---- The certificate authority */
 
-static bool note_ban(void *context, const struct store_object *object)
-{
-    wall_ms_t *last_wall_ms = context;
-    wall_ms_t banned_wall_ms = object->version.hlc >> 16;
-    *last_wall_ms = banned_wall_ms > *last_wall_ms ? banned_wall_ms : *last_wall_ms;
-    return true;
-}
-
 /* Returns true if a node has been banned since the CA was created. That node could impersonate the
  * API server and any account, so a rotation replaces the CA without an overlap. */
 static bool authority_is_exposed(struct api *api)
 {
     struct authority_keys authorities;
     wall_ms_t banned_wall_ms = 0;
-    core_each_object(api->host.core, CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
+    CORE_OBJECTS_FOREACH (object, api->host.core, CORE_BAN_PREFIX)
+        banned_wall_ms = max_u64(banned_wall_ms, object->version.hlc >> 16);
     core_authority_keys(api->host.core, &authorities);
     const bool is_exposed =
         authorities.count > 0 &&

@@ -26,13 +26,6 @@ static bool read_plan(struct api_request *request, struct model_backup_plan *ret
 
 /* ---- Status */
 
-struct listing {
-    struct api *api;
-    struct model_backup_plan plan;
-    json_t *items;
-    json_t *omitted; /* The keys of the PVCs that are bound to volumes of CSI drivers. */
-};
-
 static json_t *describe(struct api *api, const struct model_backup_plan *plan,
                         const struct core_backup *backup)
 {
@@ -70,57 +63,49 @@ json_t *offsite_summary(struct api *api)
 static bool has_driver(const struct core *core, const struct store_object *pvc)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object binding;
-    return model_binding_key(pvc->key, pvc->uid, key) && core_object(core, key, &binding) &&
-           model_binding_is_external(binding.body);
-}
-
-static bool add_volume(void *context, const struct store_object *pvc)
-{
-    struct listing *listing = context;
-    struct core_backup backup;
-    if (core_backup_of_volume(listing->api->host.core, pvc, &backup) && !backup.is_excluded)
-        (void)json_array_append_new(listing->items,
-                                    describe(listing->api, &listing->plan, &backup));
-    else if (has_driver(listing->api->host.core, pvc))
-        (void)json_array_append_new(listing->omitted, json_string(pvc->key));
-    return true;
+    const struct store_object *binding = NULL;
+    return model_binding_key(pvc->key, pvc->uid, key) && (binding = core_get(core, key)) != NULL &&
+           model_binding_is_external(binding->body);
 }
 
 void offsite_status(struct api_request *request)
 {
     struct api *api = request->api;
-    struct listing listing = {.api = api};
-    struct store_object object;
+    struct model_backup_plan plan;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!read_plan(request, &listing.plan))
+    if (!read_plan(request, &plan))
         return;
-    listing.items = json_pack("[o]", offsite_summary(api));
-    listing.omitted = json_array();
-    core_each_object(api->host.core,
-                     model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix), add_volume,
-                     &listing);
-    (void)core_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, &object);
-    json_auto_t *settings = model_body_parse(object.body);
+    json_t *items = json_pack("[o]", offsite_summary(api));
+    /* The keys of the PVCs that are bound to volumes of CSI drivers. */
+    json_t *omitted = json_array();
+    CORE_OBJECTS_FOREACH (pvc, api->host.core,
+                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix)) {
+        struct core_backup backup;
+        if (core_backup_of_volume(api->host.core, pvc, &backup) && !backup.is_excluded)
+            (void)json_array_append_new(items, describe(api, &plan, &backup));
+        else if (has_driver(api->host.core, pvc))
+            (void)json_array_append_new(omitted, json_string(pvc->key));
+    }
+    json_auto_t *settings =
+        model_body_parse(core_get(api->host.core, MODEL_BACKUP_SETTINGS_KEY)->body);
     respond_json(request, 200,
                  json_pack("{s:s, s:s, s:s, s:I, s:o, s:o}", "kind", "BackupStatus", "url",
                            field_text(settings, "url"), "schedule",
-                           field_text(settings, "schedule"), "keep",
-                           (json_int_t)listing.plan.keep_count, "items", listing.items, "omitted",
-                           listing.omitted));
+                           field_text(settings, "schedule"), "keep", (json_int_t)plan.keep_count,
+                           "items", items, "omitted", omitted));
 }
 
 bool offsite_find_claim(struct api *api, const char *key,
                         char ret_claim[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     struct model_backup_record record;
     if (!string_has_prefix(key, MODEL_BACKUP_VOLUME_PREFIX) ||
-        !core_object(api->host.core, key, &object))
+        (object = core_get(api->host.core, key)) == NULL)
         return false;
-    model_backup_record_decode(object.body, &record);
+    model_backup_record_decode(object->body, &record);
     memcpy(ret_claim, record.claim, sizeof(record.claim));
-    return core_object(api->host.core, ret_claim, &object);
+    return core_get(api->host.core, ret_claim) != NULL;
 }
 
 /* ---- Requests */

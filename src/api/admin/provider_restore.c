@@ -31,16 +31,17 @@ static void restore_provider(struct api_request *request, bool is_recorded)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t body = BUF_INIT;
     struct error error = ERROR_INIT;
-    struct store_object current;
     json_auto_t *entry = entry_read(request);
     if (entry == NULL)
         return;
     (void)snprintf(key, sizeof(key), PROVIDER_PREFIX "%s", request->name);
     model_json_write(field_at(entry, "value"), &body);
-    const bool is_settings = strcmp(key, OIDC_KEY) == 0, exists = core_object(core, key, &current);
+    const bool is_settings = strcmp(key, OIDC_KEY) == 0;
+    const struct store_object *current = core_get(core, key);
+    const bool exists = current != NULL;
     if (check_provider_entry(key, field_at(entry, "value"), &error) < 0)
         respond_error(request, error.code, error.message);
-    else if (exists && (!is_settings || bytes_equal(current.body, bytes_of_buf(&body))))
+    else if (exists && (!is_settings || bytes_equal(current->body, bytes_of_buf(&body))))
         entry_respond(request, "unchanged");
     else if (is_settings && !is_recorded && entry_is_known(request, MODEL_ENTRY_PROVIDER, entry))
         entry_respond(request, "omitted: this cluster has removed or changed it since");

@@ -49,21 +49,22 @@ static bool reseal_object(const struct api *api, const struct store_object *obje
            vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;
 }
 
-static bool collect(void *context, const struct store_object *object)
+static void collect(struct stale *stale, const char *prefix)
 {
-    struct stale *stale = context;
-    struct buf sealed = BUF_INIT;
-    if (vault_is_sealed_with(object->body, stale->fingerprint))
-        return true;
-    if (!reseal_object(stale->api, object, &sealed) ||
-        bytes_equal(bytes_of_buf(&sealed), object->body)) {
-        buf_fini(&sealed);
-        return true;
+    CORE_OBJECTS_FOREACH (object, stale->api->host.core, prefix) {
+        struct buf sealed = BUF_INIT;
+        if (stale->count == OBJECTS_MAX)
+            return;
+        if (vault_is_sealed_with(object->body, stale->fingerprint) ||
+            !reseal_object(stale->api, object, &sealed) ||
+            bytes_equal(bytes_of_buf(&sealed), object->body)) {
+            buf_fini(&sealed);
+            continue;
+        }
+        stale->items[stale->count].key = mem_strdup(object->key);
+        stale->items[stale->count].hlc = object->version.hlc;
+        stale->items[stale->count++].sealed = sealed;
     }
-    stale->items[stale->count].key = mem_strdup(object->key);
-    stale->items[stale->count].hlc = object->version.hlc;
-    stale->items[stale->count++].sealed = sealed;
-    return stale->count < OBJECTS_MAX;
 }
 
 /* Reseals a batch of objects with the current key. Returns the number of objects in the batch. */
@@ -75,13 +76,11 @@ static size_t seal_some(struct api *api, uint64_t fingerprint)
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
-        if (kind->sealed && stale->count < OBJECTS_MAX)
-            core_each_object(api->host.core, model_key_prefix(kind, NULL, prefix), collect, stale);
+        if (kind->sealed)
+            collect(stale, model_key_prefix(kind, NULL, prefix));
     }
-    if (stale->count < OBJECTS_MAX)
-        core_each_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, collect, stale);
-    if (stale->count < OBJECTS_MAX)
-        core_each_object(api->host.core, ALERTS_RECEIVER_PREFIX, collect, stale);
+    collect(stale, MODEL_BACKUP_SETTINGS_KEY);
+    collect(stale, ALERTS_RECEIVER_PREFIX);
     size_t count = stale->count;
     for (size_t i = 0; i < count; i++) {
         struct buf *sealed = &stale->items[i].sealed;

@@ -97,19 +97,19 @@ static void serve_local(struct api_request *request, uint64_t duration_ms)
     respond_begin(request, 200, "application/json");
 }
 
-struct search {
-    const char *name; /* A node name or ID. */
-    uint64_t node;
-};
-
-static bool find_node(void *context, const struct core_member *member)
+/* Finds a node by its name or ID, and prefers a live one. Returns 0 if there is none. */
+static uint64_t find_node(const struct core *core, const char *name)
 {
-    struct search *search = context;
-    char id[17];
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
-    if (bytes_equal_string(member->record->name, search->name) || strcmp(id, search->name) == 0)
-        search->node = member->node;
-    return search->node == 0 || member->status != CORE_MEMBER_ALIVE; /* Prefer a live node. */
+    uint64_t node = 0;
+    CORE_MEMBERS_FOREACH (member, core) {
+        char id[17];
+        (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+        if (bytes_equal_string(member->record->name, name) || strcmp(id, name) == 0)
+            node = member->node;
+        if (node != 0 && member->status == CORE_MEMBER_ALIVE)
+            break;
+    }
+    return node;
 }
 
 void trace_handle(struct api_request *request)
@@ -117,17 +117,15 @@ void trace_handle(struct api_request *request)
     struct api *api = request->api;
     const char *duration = request_query(request, "durationMs");
     const char *name = request_query(request, "node");
-    struct search search = {.name = name};
-    uint64_t self = relay_self(api);
-    if (name != NULL && name[0] != '\0')
-        core_each_member(api->host.core, find_node, &search);
-    if (name != NULL && name[0] != '\0' && search.node == 0)
+    const bool is_named = name != NULL && name[0] != '\0';
+    const uint64_t self = relay_self(api), node = is_named ? find_node(api->host.core, name) : 0;
+    if (is_named && node == 0)
         respond_failure(request, 404, "NotFound", NULL, "node %s not found", name);
-    else if (search.node == 0 || search.node == self)
+    else if (node == 0 || node == self)
         serve_local(request, duration != NULL ? strtoull(duration, NULL, 10) : 0);
     else if (request->client.from_peer)
         respond_failure(request, 404, "NotFound", NULL,
                         "the request for node %s reached a different node", name);
     else
-        relay(request, search.node, "the node");
+        relay(request, node, "the node");
 }

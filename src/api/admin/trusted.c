@@ -59,20 +59,16 @@ static void add_trusted_namespace(struct trusted_listing *listing, const char *n
     add_trusted_writers(listing);
 }
 
-static bool add_stored_namespace(void *context, const struct store_object *object)
-{
-    const char *name = strrchr(object->key, '/') + 1;
-    if (!namespace_is_builtin(name))
-        add_trusted_namespace(context, name);
-    return true;
-}
-
 json_t *trusted_list(struct api *api, const json_t *credentials)
 {
     struct trusted_listing listing = {api, credentials, json_array(), "", false};
     add_trusted_writers(&listing);
     for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
         add_trusted_namespace(&listing, namespaces_builtin[i]);
-    core_each_object(api->host.core, "namespaces/", add_stored_namespace, &listing);
+    CORE_OBJECTS_FOREACH (object, api->host.core, "namespaces/") {
+        const char *name = strrchr(object->key, '/') + 1;
+        if (!namespace_is_builtin(name))
+            add_trusted_namespace(&listing, name);
+    }
     return listing.items;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "aggregation.h"
+#include "base/backoff.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "calls/destination.h"
@@ -84,25 +85,20 @@ static void insert(struct extension_list *list, struct extension *extension)
         TAILQ_INSERT_TAIL(list, extension, link);
 }
 
-struct refresh {
-    struct api *api;
-    struct extension_list before;
-};
-
-static bool add_stored(void *context, const struct store_object *object)
+static void add_stored(struct api *api, struct extension_list *before,
+                       const struct store_object *object)
 {
-    struct refresh *refresh = context;
     struct extension *extension = NULL;
     json_t *spec = slice_parse(slice_member(object->body, "spec"));
     if (field_at(spec, "service") == NULL || !model_group_is_custom(field_text(spec, "group"))) {
         json_decref(spec);
-        return true;
+        return;
     }
-    TAILQ_FOREACH (extension, &refresh->before, link)
+    TAILQ_FOREACH (extension, before, link)
         if (strcmp(extension->key, object->key) == 0)
             break;
     if (extension != NULL)
-        TAILQ_REMOVE(&refresh->before, extension, link);
+        TAILQ_REMOVE(before, extension, link);
     else
         extension = MEM_NEW(struct extension);
     if (!json_equal(spec, extension->spec)) {
@@ -112,28 +108,28 @@ static bool add_stored(void *context, const struct store_object *object)
         extension->failures_count = 0;
     }
     json_decref(extension->spec);
-    extension->api = refresh->api;
+    extension->api = api;
     extension->spec = spec;
     extension->group = field_text(spec, "group");
     extension->version = field_text(spec, "version");
     (void)snprintf(extension->key, sizeof(extension->key), "%s", object->key);
-    insert(&refresh->api->extensions->all, extension);
-    return true;
+    insert(&api->extensions->all, extension);
 }
 
 static struct extension_list *refreshed(struct api *api)
 {
     struct extensions *extensions = api->extensions;
-    struct refresh refresh = {.api = api};
+    struct extension_list before;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!extensions->is_stale)
         return &extensions->all;
     extensions->is_stale = false;
-    TAILQ_INIT(&refresh.before);
-    TAILQ_CONCAT(&refresh.before, &extensions->all, link);
-    core_each_object(api->host.core, model_key_prefix(&model_kind_apiservice, "", prefix),
-                     add_stored, &refresh);
-    free_all(&refresh.before);
+    TAILQ_INIT(&before);
+    TAILQ_CONCAT(&before, &extensions->all, link);
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_apiservice, "", prefix))
+        add_stored(api, &before, object);
+    free_all(&before);
     return &extensions->all;
 }
 
@@ -207,11 +203,11 @@ static void conclude(struct extension *extension, const char *reason, const char
     const struct instant now = api_now(api);
     const bool passed = reason == NULL;
     uint64_t delay_ms =
-        passed ? CHECK_INTERVAL_MS : (uint64_t)RETRY_MS << extension->failures_count;
+        passed ? CHECK_INTERVAL_MS
+               : backoff_ms(extension->failures_count + 1, RETRY_MS, CHECK_INTERVAL_MS);
     extension->failures_count =
         passed ? 0 : extension->failures_count + (delay_ms < CHECK_INTERVAL_MS);
-    extension->due_boot_ms =
-        now.boot_ms + (delay_ms < CHECK_INTERVAL_MS ? delay_ms : CHECK_INTERVAL_MS);
+    extension->due_boot_ms = now.boot_ms + delay_ms;
     /* One failure may be that of a single pod. */
     if (extension->is_available && extension->failures_count == 1)
         return;

@@ -147,8 +147,9 @@ void api_scan_problems(struct api *api)
 
 /* ---- Requests */
 
-static void send_to_receiver(struct api *api, const struct store_object *receiver, struct bytes body,
-                             void (*done)(void *user, const struct error *error), void *user)
+static void send_to_receiver(struct api *api, const struct store_object *receiver,
+                             struct bytes body, void (*done)(void *user, const struct error *error),
+                             void *user)
 {
     json_auto_t *json = model_stored_parse(receiver->body.data, receiver->body.size_bytes);
     struct error error = ERROR_INIT;
@@ -181,9 +182,9 @@ static void on_posted(void *user, const struct error *error)
 static void start_post(void *state)
 {
     struct post *post = state;
-    struct store_object receiver;
-    if (core_object(post->api->host.core, post->key, &receiver))
-        send_to_receiver(post->api, &receiver, bytes_of_buf(&post->body), on_posted, post);
+    const struct store_object *receiver = core_get(post->api->host.core, post->key);
+    if (receiver != NULL)
+        send_to_receiver(post->api, receiver, bytes_of_buf(&post->body), on_posted, post);
     else
         on_posted(post,
                   &(struct error){.code = ERROR_NOT_FOUND, .message = "the receiver was removed"});

@@ -23,17 +23,12 @@
 
 /* ---- Listing */
 
-struct listing {
-    const struct core *core;
-    json_t *items;
-};
-
-static bool add_receiver(void *context, const struct store_object *receiver)
+static void add_receiver(const struct core *core, json_t *items,
+                         const struct store_object *receiver)
 {
-    const struct listing *listing = context;
     struct alerts_status status;
     json_auto_t *stored = model_stored_parse(receiver->body.data, receiver->body.size_bytes);
-    core_alerts_status(listing->core, receiver->key, &status);
+    core_alerts_status(core, receiver->key, &status);
     json_t *item = json_pack("{s:s, s:s, s:s, s:I, s:I, s:s}", "name",
                              receiver->key + strlen(ALERTS_RECEIVER_PREFIX), "format",
                              field_text(stored, "format"), "origin", field_text(stored, "origin"),
@@ -41,20 +36,21 @@ static bool add_receiver(void *context, const struct store_object *receiver)
                              (json_int_t)status.pending_count, "error", status.error);
     field_set_time(item, "lastDeliveryTime", status.delivered_wall_ms);
     field_set_time(item, "failingSince", status.failing_wall_ms);
-    (void)json_array_append_new(listing->items, item);
-    return true;
+    (void)json_array_append_new(items, item);
 }
 
 void receivers_list(struct api_request *request)
 {
-    struct listing listing = {.core = request->api->host.core, .items = json_array()};
-    uint64_t sender = core_alerts_sender(listing.core);
+    const struct core *core = request->api->host.core;
+    json_t *items = json_array();
+    uint64_t sender = core_alerts_sender(core);
     char name[256];
-    core_each_object(listing.core, ALERTS_RECEIVER_PREFIX, add_receiver, &listing);
+    CORE_OBJECTS_FOREACH (receiver, core, ALERTS_RECEIVER_PREFIX)
+        add_receiver(core, items, receiver);
     respond_json(request, 200,
                  json_pack("{s:s, s:s, s:o}", "kind", "AlertReceiverList", "sender",
                            sender != 0 ? nodes_name(request->api, sender, name) : "", "items",
-                           listing.items));
+                           items));
 }
 
 /* ---- Adding and removing */
@@ -72,16 +68,16 @@ static bool key_of(struct api_request *request, char ret_key[static ALERTS_KEY_B
 }
 
 /* Returns false after sending an error response. */
-static bool find(struct api_request *request, char ret_key[static ALERTS_KEY_BYTES],
-                 struct store_object *ret_receiver)
+static const struct store_object *find(struct api_request *request,
+                                       char ret_key[static ALERTS_KEY_BYTES])
 {
     if (!key_of(request, ret_key))
-        return false;
-    if (core_object(request->api->host.core, ret_key, ret_receiver))
-        return true;
-    respond_failure(request, 404, "NotFound", NULL,
-                    "there is no receiver named %s; see `shoal alert list`", request->name);
-    return false;
+        return NULL;
+    const struct store_object *receiver = core_get(request->api->host.core, ret_key);
+    if (receiver == NULL)
+        respond_failure(request, 404, "NotFound", NULL,
+                        "there is no receiver named %s; see `shoal alert list`", request->name);
+    return receiver;
 }
 
 /* Validates the URL, and returns the length of its scheme, host and port. */
@@ -127,19 +123,12 @@ static int encode(const json_t *request, struct buf *body, struct error *error)
     return 0;
 }
 
-static bool count_receiver(void *context, const struct store_object *receiver)
-{
-    (void)receiver;
-    ++*(size_t *)context;
-    return true;
-}
-
 static int check_room(const struct core *core, const char *key, struct error *error)
 {
-    struct store_object receiver;
     size_t count = 0;
-    core_each_object(core, ALERTS_RECEIVER_PREFIX, count_receiver, &count);
-    if (count >= ALERTS_RECEIVERS_MAX && !core_object(core, key, &receiver))
+    CORE_OBJECTS_FOREACH (receiver, core, ALERTS_RECEIVER_PREFIX)
+        count++;
+    if (count >= ALERTS_RECEIVERS_MAX && core_get(core, key) == NULL)
         return error_set(error, ERROR_CONFLICT,
                          "a cluster has at most %d receivers; remove one first",
                          ALERTS_RECEIVERS_MAX);
@@ -171,8 +160,7 @@ void receivers_put(struct api_request *request)
 void receivers_delete(struct api_request *request)
 {
     char key[ALERTS_KEY_BYTES];
-    struct store_object receiver;
-    if (find(request, key, &receiver))
+    if (find(request, key) != NULL)
         pending_submit(
             request, &(struct core_request){.verb = CORE_DELETE, .key = key, .ack = CORE_ACK_SHOWN},
             respond_success);
@@ -187,18 +175,18 @@ static void restore_receiver(struct api_request *request, bool is_recorded)
     char key[ALERTS_KEY_BYTES];
     buf_auto_t url = BUF_INIT, body = BUF_INIT, sealed = BUF_INIT;
     struct error error = ERROR_INIT;
-    struct store_object current;
     json_auto_t *entry = key_of(request, key) ? entry_read(request) : NULL;
     if (entry == NULL)
         return;
     base64_decode(field_text(entry, "value.data.url"), &url);
     json_auto_t *document =
         json_pack("{s:s, s:s}", "url", buf_text(&url), "format", field_text(entry, "value.format"));
-    const bool exists = core_object(host->core, key, &current);
+    const struct store_object *current = core_get(host->core, key);
+    const bool exists = current != NULL;
     if (encode(document, &body, &error) < 0 ||
         vault_seal(host, key, bytes_of_buf(&body), &sealed, &error) < 0)
         respond_error(request, error.code, error.message);
-    else if (exists && bytes_equal(current.body, bytes_of_buf(&sealed)))
+    else if (exists && bytes_equal(current->body, bytes_of_buf(&sealed)))
         entry_respond(request, "unchanged");
     else if (!is_recorded && entry_is_known(request, MODEL_ENTRY_RECEIVER, entry))
         entry_respond(request, "omitted: this cluster has removed or changed it since");
@@ -245,13 +233,13 @@ void receivers_test(struct api_request *request)
 {
     struct api *api = request->api;
     char key[ALERTS_KEY_BYTES];
-    struct store_object receiver;
     uint64_t sender = core_alerts_sender(api->host.core);
-    if (!find(request, key, &receiver))
+    const struct store_object *receiver = find(request, key);
+    if (receiver == NULL)
         return;
     if (sender != 0 && sender != relay_self(api) && !request->client.from_peer) {
         relay(request, sender, "the node that sends alerts");
         return;
     }
-    alerter_test(api->alerter, &receiver, on_tested, request_await(request, true));
+    alerter_test(api->alerter, receiver, on_tested, request_await(request, true));
 }

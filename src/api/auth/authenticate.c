@@ -104,13 +104,6 @@ static void add_users(struct api *api, const struct store_object *object,
     }
 }
 
-static bool add_to_table(void *context, const struct store_object *object)
-{
-    struct api *api = context;
-    add_users(api, object, &api->credentials);
-    return true;
-}
-
 static int compare(const void *a, const void *b)
 {
     return memcmp(((const struct token_owner *)a)->hash, ((const struct token_owner *)b)->hash,
@@ -123,7 +116,8 @@ static const struct credentials *load_credentials(struct api *api)
     if (!credentials->known) {
         credentials->count = 0;
         keyset_fini(&credentials->ids);
-        core_each_object(api->host.core, ACCESS_PREFIX, add_to_table, api);
+        CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX)
+            add_users(api, object, credentials);
         oidc_users_add_ids(api, &credentials->ids);
         if (credentials->count > 0)
             qsort(credentials->users, credentials->count, sizeof(credentials->users[0]), compare);
@@ -219,9 +213,10 @@ static bool has_current_account(struct api *api, const json_t *about)
                                        field_text(about, "serviceaccount.name"), NULL};
     const char *uid = field_text(about, "serviceaccount.uid");
     char text[MODEL_UID_TEXT_BYTES];
-    struct store_object object;
-    if (lookup_object(api->host.core, path.kind, path.namespace_name, path.name, &object))
-        return strcmp(model_uid_format(object.uid, text), uid) == 0;
+    const struct store_object *object =
+        lookup_get(api->host.core, path.kind, path.namespace_name, path.name);
+    if (object != NULL)
+        return strcmp(model_uid_format(object->uid, text), uid) == 0;
     if (!implicit_exists(api, &path))
         return false;
     if (field_text(about, "pod.uid")[0] != '\0')
@@ -397,15 +392,15 @@ void access_find_name(struct api *api, const char *name, struct access_user *use
 {
     const char *colon = strrchr(name, ':'); /* A credential's own name has none. */
     struct credentials tokens = {.count = 0};
-    struct store_object object;
+    const struct store_object *object = NULL;
     char key[sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX];
     *user = (struct access_user){.role = ACCESS_NONE};
     (void)strncat(user->name, name, sizeof(user->name) - 1);
     if (!string_has_prefix(name, TOKEN_ACCOUNT) &&
         (size_t)snprintf(key, sizeof(key), ACCESS_PREFIX "%s", colon != NULL ? colon + 1 : name) <
             sizeof(key) &&
-        core_object(api->host.core, key, &object))
-        add_users(api, &object, &tokens);
+        (object = core_get(api->host.core, key)) != NULL)
+        add_users(api, object, &tokens);
     struct access_user credential;
     if (tokens.count > 0)
         user_of_owner(&tokens.users[0], &credential);

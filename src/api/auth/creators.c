@@ -33,10 +33,10 @@ static const char *namespace_uid_of(struct api *api, const json_t *credential,
                                     char text[static MODEL_UID_TEXT_BYTES])
 {
     const char *name = field_text(credential, "namespace");
-    struct store_object object;
+    const struct store_object *object = NULL;
     return !namespace_is_builtin(name) &&
-                   lookup_object(api->host.core, &model_kind_namespace, "", name, &object)
-               ? model_uid_format(object.uid, text)
+                   (object = lookup_get(api->host.core, &model_kind_namespace, "", name)) != NULL
+               ? model_uid_format(object->uid, text)
                : "";
 }
 
@@ -54,25 +54,14 @@ bool credential_has_namespace(struct api *api, const json_t *credential)
     return bound[0] == '\0' || strcmp(bound, namespace_uid_of(api, credential, text)) == 0;
 }
 
-struct confined_search {
-    const char *namespace_name;
-    json_t *keys;
-};
-
-static bool note_confined(void *context, const struct store_object *object)
-{
-    struct confined_search *search = context;
-    json_auto_t *credential = model_body_parse(object->body);
-    if (strcmp(field_text(credential, "namespace"), search->namespace_name) == 0)
-        (void)json_array_append_new(search->keys, json_string(object->key));
-    return true;
-}
-
 void credentials_delete_namespace(struct api *api, const char *namespace_name)
 {
     json_auto_t *keys = json_array();
-    core_each_object(api->host.core, ACCESS_PREFIX, note_confined,
-                     &(struct confined_search){namespace_name, keys});
+    CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX) {
+        json_auto_t *credential = model_body_parse(object->body);
+        if (strcmp(field_text(credential, "namespace"), namespace_name) == 0)
+            (void)json_array_append_new(keys, json_string(object->key));
+    }
     JSON_ARRAY_FOREACH (key, keys)
         api->host.submit(api->host.context,
                          &(struct core_request){.verb = CORE_DELETE, .key = json_text(key)},

@@ -129,11 +129,10 @@ bool issuer_url_is_valid(const char *url)
 
 void issuer_append_url(struct api *api, struct buf *url)
 {
-    struct store_object object;
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_namespace, "", ISSUER_NAMESPACE);
     json_auto_t *json =
-        lookup_object(api->host.core, &model_kind_namespace, "", ISSUER_NAMESPACE, &object)
-            ? model_stored_parse(object.body.data, object.body.size_bytes)
-            : NULL;
+        object != NULL ? model_stored_parse(object->body.data, object->body.size_bytes) : NULL;
     const char *given =
         json_text(json_object_get(field_at(json, "metadata.annotations"), ISSUER_ANNOTATION));
     buf_append_text(url, issuer_url_is_valid(given) ? given : TOKEN_ISSUER);

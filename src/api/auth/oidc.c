@@ -73,12 +73,11 @@ void oidc_on_change(struct api *api, struct bytes key)
 static struct oidc *current_oidc(struct api *api)
 {
     struct oidc *oidc = api->oidc;
-    struct store_object object;
     if (oidc->is_current)
         return oidc;
-    json_auto_t *settings = core_object(api->host.core, OIDC_KEY, &object)
-                                ? model_stored_parse(object.body.data, object.body.size_bytes)
-                                : NULL;
+    const struct store_object *object = core_get(api->host.core, OIDC_KEY);
+    json_auto_t *settings =
+        object != NULL ? model_stored_parse(object->body.data, object->body.size_bytes) : NULL;
     struct oidc next = {.is_current = true};
     /* Settings that only a newer version understands may be restrictions. */
     if (settings != NULL && oidc_settings_check(settings, &next.error) == 0)
@@ -224,8 +223,7 @@ static void oidc_fetch(struct api *api, boot_ms_t from_boot_ms)
 boot_ms_t oidc_deadline(const struct api *api)
 {
     const struct oidc *oidc = api->oidc;
-    struct store_object object;
-    if (!oidc->is_current && core_object(api->host.core, OIDC_KEY, &object))
+    if (!oidc->is_current && core_get(api->host.core, OIDC_KEY) != NULL)
         return 0;
     return oidc->settings != NULL && oidc->call == NULL ? oidc->due_boot_ms : BOOT_MS_NEVER;
 }
@@ -348,8 +346,7 @@ void oidc_put(struct api_request *request)
 
 void oidc_delete(struct api_request *request)
 {
-    struct store_object object;
-    if (core_object(request->api->host.core, OIDC_KEY, &object))
+    if (core_get(request->api->host.core, OIDC_KEY) != NULL)
         pending_submit(
             request,
             &(struct core_request){.verb = CORE_DELETE, .key = OIDC_KEY, .ack = CORE_ACK_SHOWN},

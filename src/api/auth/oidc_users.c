@@ -41,29 +41,21 @@ struct oidc_user oidc_user_find(struct api *api, const char *name)
 {
     const uint64_t first_id = first_user_id(name);
     char key[OIDC_USER_KEY_BYTES];
-    struct store_object object;
-    return core_object(api->host.core, user_record_key(first_id, key), &object)
-               ? user_of_record(&object)
-               : (struct oidc_user){.id = first_id};
+    const struct store_object *object = core_get(api->host.core, user_record_key(first_id, key));
+    return object != NULL ? user_of_record(object) : (struct oidc_user){.id = first_id};
 }
 
 bool oidc_user_is_unrevoked(struct api *api, uint64_t id)
 {
     char key[OIDC_USER_KEY_BYTES];
-    struct store_object object;
     return (id & OIDC_USER_FIRST_BIT) != 0 &&
-           !core_object(api->host.core, user_record_key(id, key), &object);
-}
-
-static bool add_user_id(void *ids, const struct store_object *object)
-{
-    keyset_set(ids, user_of_record(object).id, true);
-    return true;
+           core_get(api->host.core, user_record_key(id, key)) == NULL;
 }
 
 void oidc_users_add_ids(struct api *api, struct keyset *ids)
 {
-    core_each_object(api->host.core, OIDC_USER_PREFIX, add_user_id, ids);
+    CORE_OBJECTS_FOREACH (object, api->host.core, OIDC_USER_PREFIX)
+        keyset_set(ids, user_of_record(object).id, true);
 }
 
 void oidc_user_revoke(struct api_request *request, const char *name, json_t *response)

@@ -183,9 +183,8 @@ struct rbac_sync {
     struct rbac_usage usage;
 };
 
-static bool rbac_sync_object(void *context, const struct store_object *object)
+static bool rbac_sync_object(struct rbac_sync *sync, const struct store_object *object)
 {
-    struct rbac_sync *sync = context;
     struct rbac_index *index = sync->api->rbac;
     while (sync->next != NULL && strcmp(sync->next->key, object->key) < 0)
         sync->next = rbac_entry_remove(index, &index->stored, sync->next);
@@ -220,7 +219,9 @@ static struct rbac_usage rbac_sync(struct api *api, const char *prefix)
     struct rbac_sync sync = {
         .api = api,
         .next = RB_NFIND(rbac_entries, &index->stored, &(struct rbac_entry){.key = prefix})};
-    core_each_object(api->host.core, prefix, rbac_sync_object, &sync);
+    CORE_OBJECTS_FOREACH (object, api->host.core, prefix)
+        if (!rbac_sync_object(&sync, object))
+            break;
     while (sync.next != NULL && string_has_prefix(sync.next->key, prefix))
         sync.next = rbac_entry_remove(index, &index->stored, sync.next);
     return sync.usage;
@@ -257,11 +258,6 @@ bool rbac_index_note(struct api *api, struct bytes key)
     return true;
 }
 
-static bool rbac_note_stored(void *context, const struct store_object *object)
-{
-    return rbac_index_note(context, bytes_of_string(object->key));
-}
-
 void rbac_index_open(struct api *api)
 {
     api->rbac = MEM_NEW(struct rbac_index);
@@ -269,7 +265,9 @@ void rbac_index_open(struct api *api)
     api->root_workloads = json_object();
     api->rbac->roles_version = 1;
     for (size_t i = 0; i < RBAC_PREFIXES_COUNT; i++)
-        core_each_object(api->host.core, rbac_prefixes[i], rbac_note_stored, api);
+        CORE_OBJECTS_FOREACH (object, api->host.core, rbac_prefixes[i])
+            if (!rbac_index_note(api, bytes_of_string(object->key)))
+                break;
     if (!core_is_in_safe_mode(api->host.core))
         rbac_index_refresh(api);
 }

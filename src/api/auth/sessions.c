@@ -76,7 +76,6 @@ static void session_fini(struct session *session)
 static bool session_open(struct api *api, const char *token, struct session *ret_session)
 {
     uint8_t secret[SEAL_TEXT_KEY_BYTES];
-    struct store_object object;
     *ret_session = (struct session){.original = BUF_INIT};
     if (!string_has_prefix(token, SESSION_TOKEN_PREFIX))
         return false;
@@ -84,9 +83,10 @@ static bool session_open(struct api *api, const char *token, struct session *ret
     if (end == NULL || (size_t)(end - name) > KEY_BYTES - sizeof(SESSION_PREFIX))
         return false;
     (void)snprintf(ret_session->key, KEY_BYTES, SESSION_PREFIX "%.*s", (int)(end - name), name);
-    if (!core_object(api->host.core, ret_session->key, &object))
+    const struct store_object *object = core_get(api->host.core, ret_session->key);
+    if (object == NULL)
         return false;
-    ret_session->slot = model_stored_parse(object.body.data, object.body.size_bytes);
+    ret_session->slot = model_stored_parse(object->body.data, object->body.size_bytes);
     if (end_of(ret_session->slot) <= api_now(api).wall_ms || !base64_is_valid(end + 1))
         return false;
     buf_auto_t sealed = BUF_INIT;
@@ -142,9 +142,8 @@ static bool is_recent(const json_t *slot, wall_ms_t now_wall_ms)
     return now_wall_ms < started_wall_ms + RECENT_MS && started_wall_ms < now_wall_ms + RECENT_MS;
 }
 
-static bool consider_slot(void *context, const struct store_object *object)
+static void consider_slot(struct choice *choice, const struct store_object *object)
 {
-    struct choice *choice = context;
     json_auto_t *slot = model_stored_parse(object->body.data, object->body.size_bytes);
     unsigned long number = strtoul(strrchr(object->key, '.') + 1, NULL, 10);
     if (number >= choice->next_number)
@@ -160,7 +159,6 @@ static bool consider_slot(void *context, const struct store_object *object)
         choice->oldest_wall_ms = end_of(slot);
         (void)snprintf(choice->oldest, KEY_BYTES, "%s", object->key);
     }
-    return true;
 }
 
 /* Responds with 429 and returns false if the user cannot have a slot now. */
@@ -178,7 +176,8 @@ static bool choose_slot(struct api_request *request, char ret_key[static KEY_BYT
     if (user->groups[0] != '\0' && !access_is_owner(user))
         tenant = "_oidc";
     (void)snprintf(ret_key, KEY_BYTES, SESSION_PREFIX "%.*s.", (int)strcspn(tenant, ":"), tenant);
-    core_each_object(api->host.core, ret_key, consider_slot, &choice);
+    CORE_OBJECTS_FOREACH (object, api->host.core, ret_key)
+        consider_slot(&choice, object);
     size_t length = strlen(ret_key);
     if (choice.recent_count >= USER_SESSIONS_MAX) {
         respond_failure(request, 429, "TooManyRequests", NULL,

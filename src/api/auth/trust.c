@@ -125,9 +125,9 @@ bool trust_pod_has_root(struct api *api, const char *namespace_name,
     return json_has_root(api, namespace_name, pod, reason);
 }
 
-static bool find_root_pod(void *context, const struct wire_assignment *assignment)
+static bool find_root_pod(const struct trust_search *search,
+                          const struct wire_assignment *assignment)
 {
-    const struct trust_search *search = context;
     buf_auto_t reason = BUF_INIT;
     struct model_key key;
     if (model_workload_key(assignment->workload_key, &key) &&
@@ -160,8 +160,10 @@ void trust_each_workload(struct api *api, const char *namespace_name, core_objec
     for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->pod_keys != NULL || kind->jobs != NULL)
-            core_each_object(api->host.core, model_key_prefix(kind, namespace_name, prefix), visit,
-                             context);
+            CORE_OBJECTS_FOREACH (object, api->host.core,
+                                  model_key_prefix(kind, namespace_name, prefix))
+                if (!visit(context, object))
+                    break;
     }
 }
 
@@ -175,7 +177,9 @@ const char *trust_find_privilege(struct api *api, const char *namespace_name)
         struct trust_search search = {api, namespace_name, &found, 0};
         trust_each_workload(api, namespace_name, find_root_workload, &search);
         if (found.size_bytes == 0)
-            core_each_assignment(api->host.core, find_root_pod, &search);
+            STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core))
+                if (!find_root_pod(&search, assignment))
+                    break;
         (void)json_object_set_new(api->root_workloads, namespace_name,
                                   json_string(buf_text(&found)));
     }
@@ -188,7 +192,7 @@ void trust_on_change(struct api *api, struct bytes key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
-    struct store_object object;
+    const struct store_object *object = NULL;
     buf_auto_t found = BUF_INIT;
     if (bytes_have_prefix(key, "clusterrole")) /* It may be a grant. */
         (void)json_object_clear(api->root_workloads);
@@ -200,9 +204,9 @@ void trust_on_change(struct api *api, struct bytes key)
         (void)json_object_del(api->root_workloads, parsed.name);
     else if (known != NULL && (kind->pod_keys != NULL || kind->jobs != NULL) &&
              (json_string_length(known) > 0 ||
-              (core_object(api->host.core, model_key_format(&parsed, text), &object) &&
+              ((object = core_get(api->host.core, model_key_format(&parsed, text))) != NULL &&
                !find_root_workload(&(struct trust_search){api, parsed.namespace_name, &found, 0},
-                                   &object))))
+                                   object))))
         (void)json_object_del(api->root_workloads, parsed.namespace_name);
 }
 
@@ -269,9 +273,9 @@ static void find_bound_tenant(void *context, struct rbac_subject subject, const 
         buf_printf(search->found, "%.200s, through %s", subject.name, binding);
 }
 
-static bool find_tenant_credential(void *context, const struct store_object *object)
+static bool find_tenant_credential(const struct trust_search *search,
+                                   const struct store_object *object)
 {
-    const struct trust_search *search = context;
     char scope[MODEL_NAMESPACE_CHARS_MAX + 1], role[8];
     if (slice_text(slice_member(object->body, "namespace"), scope, sizeof(scope)) &&
         strcmp(scope, search->namespace_name) == 0 &&
@@ -289,7 +293,9 @@ bool trust_find_tenant(struct api *api, const char *namespace_name, struct buf *
         buf_append_text(who, "now or in the past");
         return true;
     }
-    core_each_object(api->host.core, ACCESS_PREFIX, find_tenant_credential, &search);
+    CORE_OBJECTS_FOREACH (object, api->host.core, ACCESS_PREFIX)
+        if (!find_tenant_credential(&search, object))
+            break;
     rbac_index_each_writer(api, namespace_name, find_bound_tenant, &search);
     return who->size_bytes > 0;
 }

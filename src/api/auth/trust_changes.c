@@ -90,26 +90,26 @@ static void submit_usage(struct api *api, const char *name, enum trust_usage usa
                          void *user)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object stored = {.key = NULL};
+    struct store_object raw;
     struct core_request write = {
         .verb = CORE_APPLY, .key = key, .commit = CORE_COMMIT_QUORUM, .has_base = true};
     json_auto_t *implicit = implicit_namespace_metadata(api, name);
     (void)snprintf(key, sizeof(key), "namespaces//%s", name);
-    if (!namespace_exists(api, name) || core_raw_object(api->host.core, key, &stored) !=
-                                            core_object(api->host.core, key, &stored)) {
+    const struct store_object *stored = core_get(api->host.core, key);
+    if (!namespace_exists(api, name) ||
+        (stored == NULL && core_raw_object(api->host.core, key, &raw))) {
         reply(user, ERROR_NOT_FOUND, "it is missing or quarantined", (struct bytes){.data = NULL});
         return;
     }
-    json_auto_t *json =
-        core_object(api->host.core, key, &stored)
-            ? model_body_parse(stored.body)
-            : json_pack("{s:s, s:s, s:{s:s, s:O}}", "apiVersion", "v1", "kind", "Namespace",
-                        "metadata", "name", name, "labels", field_at(implicit, "labels"));
+    json_auto_t *json = stored != NULL ? model_body_parse(stored->body)
+                                       : json_pack("{s:s, s:s, s:{s:s, s:O}}", "apiVersion", "v1",
+                                                   "kind", "Namespace", "metadata", "name", name,
+                                                   "labels", field_at(implicit, "labels"));
     /* Programs identify the cluster by the UID of kube-system. A backup omits generated objects. */
-    write.has_new_uid = stored.key == NULL &&
+    write.has_new_uid = stored == NULL &&
                         model_uid_parse(field_text(implicit, "uid"), write.new_uid) &&
                         !model_uid_is_generated(write.new_uid);
-    write.base_hlc = stored.version.hlc;
+    write.base_hlc = stored != NULL ? stored->version.hlc : 0;
     model_annotate(json, MODEL_ANNOTATION_USED_BY, json_string(trust_usage_names[usage]));
     MEM_AUTO char *text = model_dump_generated(json, &write.body.size_bytes);
     write.body.data = (const uint8_t *)text;
@@ -122,14 +122,14 @@ void trust_store(struct api_request *request)
                  request_await(request, true));
 }
 
-static bool note_scope(void *names, const struct store_object *object)
+static void note_scopes(const struct core *core, const char *prefix, json_t *names)
 {
     struct model_key key;
-    if (model_key_parse(object->key, &key) ||
-        slice_text(slice_member(object->body, "namespace"), key.namespace_name,
-                   sizeof(key.namespace_name)))
-        (void)json_object_set_new(names, key.namespace_name, json_true());
-    return true;
+    CORE_OBJECTS_FOREACH (object, core, prefix)
+        if (model_key_parse(object->key, &key) ||
+            slice_text(slice_member(object->body, "namespace"), key.namespace_name,
+                       sizeof(key.namespace_name)))
+            (void)json_object_set_new(names, key.namespace_name, json_true());
 }
 
 boot_ms_t trust_survey_deadline(const struct api *api)
@@ -146,8 +146,8 @@ void trust_survey_tick(struct api *api)
     json_auto_t *names = json_object();
     buf_auto_t who = BUF_INIT;
     size_t count = 0;
-    core_each_object(api->host.core, ACCESS_PREFIX, note_scope, names);
-    core_each_object(api->host.core, "rolebindings.rbac.authorization.k8s.io/", note_scope, names);
+    note_scopes(api->host.core, ACCESS_PREFIX, names);
+    note_scopes(api->host.core, "rolebindings.rbac.authorization.k8s.io/", names);
     JSON_OBJECT_FOREACH (name, unused, names)
         if (count < SURVEY_WRITES_MAX && trust_of(api, name).usage < USED_BY_ADMINISTRATORS &&
             namespace_exists(api, name) && !namespace_is_terminating(api, name) &&
@@ -197,22 +197,22 @@ static void find_earlier_account(void *context, struct rbac_subject subject, con
     struct api *api = search->api;
     const struct bytes release = slice_annotation(search->body, HELM_RELEASE);
     char home[SUBJECT_HOME_BYTES];
-    struct store_object binding;
+    const struct store_object *binding = NULL;
     if (search->who->size_bytes > 0 || !subject_home(subject, home) ||
-        !core_object(api->host.core, key, &binding) || trust_writes_everywhere(api, subject))
+        (binding = core_get(api->host.core, key)) == NULL || trust_writes_everywhere(api, subject))
         return;
     const bool has_tokens = trust_of(api, home).usage == USED_BY_TOKENS;
     const bool is_of_chart =
-        slice_annotation(binding.body, HELM_HOOK).size_bytes > 0
+        slice_annotation(binding->body, HELM_HOOK).size_bytes > 0
             ? release.size_bytes > 0 || slice_annotation(search->body, HELM_HOOK).size_bytes > 0
             : release.size_bytes > 0 &&
-                  bytes_equal(release, slice_annotation(binding.body, HELM_RELEASE));
-    const bool is_new = binding.created_wall_ms + INSTALLATION_MS_MAX >= api_now(api).wall_ms;
+                  bytes_equal(release, slice_annotation(binding->body, HELM_RELEASE));
+    const bool is_new = binding->created_wall_ms + INSTALLATION_MS_MAX >= api_now(api).wall_ms;
     const bool belongs =
         is_of_chart ||
         (!has_tokens && (json_object_get(search->named, subject.name) != NULL ||
                          (is_new && trust_is_idle_account(api, search->namespace_name, subject))));
-    if (!belongs || slice_annotation(binding.body, MODEL_ANNOTATION_AUTHORS).size_bytes > 0)
+    if (!belongs || slice_annotation(binding->body, MODEL_ANNOTATION_AUTHORS).size_bytes > 0)
         buf_printf(search->who, "%.400s, through %s", subject.name, key);
 }
 
@@ -274,15 +274,15 @@ bool trust_allows_pods(struct api_request *request, const struct model_object *o
     const char *name = object->key.namespace_name;
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     buf_auto_t reason = BUF_INIT, options = BUF_INIT, ignored = BUF_INIT;
-    struct store_object stored;
+    const struct store_object *stored = NULL;
     const enum model_excess excess = trust_excess(request->api, name, body, &reason, &options);
     if (excess == MODEL_EXCESS_NONE)
         return true;
     /* A stored privilege keeps tenants out, unless the majority changes it, and that change wins.
      */
-    if (!lookup_object(request->api->host.core, model_kind_info(object->key.kind), name,
-                       object->key.name, &stored) ||
-        trust_excess(request->api, name, stored.body, &ignored, NULL) < excess)
+    if ((stored = lookup_get(request->api->host.core, model_kind_info(object->key.kind), name,
+                             object->key.name)) == NULL ||
+        trust_excess(request->api, name, stored->body, &ignored, NULL) < excess)
         trust_require_majority(request);
     if (model_excess_of(body, &(struct model_grants){.allows = grant_anything}, &ignored) ==
         MODEL_EXCESS_NONE)

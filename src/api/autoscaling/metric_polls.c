@@ -225,9 +225,8 @@ static void start_poll(struct metric_polls *polls, const char *key, const json_t
     }
 }
 
-static bool poll_autoscaler(void *context, const struct store_object *object)
+static bool poll_autoscaler(struct metric_polls *polls, const struct store_object *object)
 {
-    struct metric_polls *polls = context;
     polls->is_paused = polls->open_count >= POLLS_MAX || !work_has_budget(polls->api);
     if (polls->is_paused)
         return false;
@@ -253,7 +252,7 @@ void metric_polls_tick(struct api *api)
 {
     struct metric_polls *polls = api->metric_polls;
     const boot_ms_t now_boot_ms = api_now(api).boot_ms;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (now_boot_ms < metric_polls_deadline(api))
         return;
     const bool has_adapter =
@@ -261,11 +260,12 @@ void metric_polls_tick(struct api *api)
     api->has_new_extension = false;
     polls->round_boot_ms = 0;
     polls->is_paused = false;
-    memcpy(after, polls->after, sizeof(after));
     if (has_adapter)
-        core_each_object_after(api->host.core,
-                               model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
-                               after, poll_autoscaler, polls);
+        CORE_OBJECTS_FOREACH (object, api->host.core,
+                              model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                              .after = polls->after)
+            if (!poll_autoscaler(polls, object))
+                break;
     if (polls->is_paused)
         return;
     polls->after[0] = '\0';

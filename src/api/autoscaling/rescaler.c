@@ -136,12 +136,10 @@ static void apply(struct rescaler *rescaler, const struct store_object *object,
                   const struct model_key *key, const json_t *reference)
 {
     struct autoscaled target;
-    struct store_object decision;
     if (!autoscaled_find(rescaler->api, key->namespace_name, reference, &target))
         return;
-    json_auto_t *spec = autoscaled_decision(rescaler->api, target.key, &decision)
-                            ? slice_parse(slice_member(decision.body, "spec"))
-                            : NULL;
+    const struct store_object *decision = autoscaled_decision(rescaler->api, target.key);
+    json_auto_t *spec = decision != NULL ? slice_parse(slice_member(decision->body, "spec")) : NULL;
     const int64_t current = field_number(target.scale, "spec.replicas", 0);
     const int64_t wanted = field_number(spec, "replicas", current);
     if (wanted != current && field_number(spec, "fromReplicas", -1) == current) {
@@ -152,9 +150,8 @@ static void apply(struct rescaler *rescaler, const struct store_object *object,
     json_decref(target.scale);
 }
 
-static bool visit(void *context, const struct store_object *object)
+static bool visit(struct rescaler *rescaler, const struct store_object *object)
 {
-    struct rescaler *rescaler = context;
     struct model_key key;
     rescaler->is_paused = rescaler->writes_count >= WRITES_MAX || !work_has_budget(rescaler->api);
     if (rescaler->is_paused)
@@ -173,12 +170,13 @@ static bool visit(void *context, const struct store_object *object)
 
 static void run_round(struct rescaler *rescaler, boot_ms_t now_boot_ms)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     rescaler->is_paused = false;
-    memcpy(after, rescaler->after, sizeof(after));
-    core_each_object_after(rescaler->api->host.core,
-                           model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
-                           after, visit, rescaler);
+    CORE_OBJECTS_FOREACH (object, rescaler->api->host.core,
+                          model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                          .after = rescaler->after)
+        if (!visit(rescaler, object))
+            break;
     if (rescaler->is_paused)
         return;
     rescaler->round_boot_ms = rescaler->has_targets ? now_boot_ms + ROUND_MS : BOOT_MS_NEVER;

@@ -36,12 +36,11 @@ struct ranking {
     size_t count, members_count;
 };
 
-static bool rank(void *context, const struct core_member *member)
+static void rank(struct ranking *ranking, const struct core_member *member)
 {
-    struct ranking *ranking = context;
     bool live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
     if (!member->self && !live)
-        return true;
+        return;
     uint64_t score = hash64_pair(ranking->seed, member->node);
     size_t at = ranking->count;
     for (; at > 0 && ranking->best[at - 1].score < score; at--)
@@ -52,13 +51,13 @@ static bool rank(void *context, const struct core_member *member)
     ranking->best[at].self = member->self;
     ranking->count += ranking->count < HOLDERS_MAX;
     ranking->members_count++;
-    return true;
 }
 
 struct holders holders_of(struct api *api, const char *namespace_name)
 {
     struct ranking ranking = {.seed = hash64(namespace_name, strlen(namespace_name), 0)};
-    core_each_member(api->host.core, rank, &ranking);
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        rank(&ranking, member);
     struct holders holders = {.count = ranking.count, .members_count = ranking.members_count};
     for (size_t i = 0; i < ranking.count; i++) {
         holders.nodes[i] = ranking.best[i].node;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "event_ring.h"
@@ -151,8 +152,7 @@ static void give_up(struct operation *operation, const struct exchange_result *r
 
 static uint64_t backed_off_ms(const struct operation *operation, uint64_t first_ms)
 {
-    return first_ms << (operation->failures_count < DOUBLINGS_MAX ? operation->failures_count
-                                                                  : DOUBLINGS_MAX);
+    return backoff_ms(operation->failures_count + 1, first_ms, first_ms << DOUBLINGS_MAX);
 }
 
 static void on_paused(void *user, const struct exchange_result *result)
@@ -196,22 +196,15 @@ struct survey {
     size_t count;
 };
 
-static bool count_member(void *context, const struct core_member *member)
-{
-    *(size_t *)context += member->status == CORE_MEMBER_ALIVE;
-    return true;
-}
-
 /* Queries the member if it can have Events of the namespace. */
-static bool query_member(void *context, const struct core_member *member)
+static void query_member(struct survey *survey, const struct core_member *member)
 {
-    struct survey *survey = context;
     const struct held_query *query = survey->query;
     bool wanted = member->status == CORE_MEMBER_ALIVE && survey->everyone;
     for (size_t i = 0; i < survey->holders.count; i++)
         wanted = wanted || survey->holders.nodes[i] == member->node;
     if (member->self || !wanted)
-        return true;
+        return;
     struct peer_target target = target_of(query->namespace_name);
     peer_target_number(&target, "bytes", query->bytes_max);
     peer_target_number(&target, "withinMs", query->within_ms);
@@ -219,7 +212,6 @@ static bool query_member(void *context, const struct core_member *member)
         peer_target_query(&target, "name", query->name);
     exchange_add(survey->exchange, member->node, target);
     survey->count++;
-    return true;
 }
 
 /* Returns true if the Event was not found, but a node that may have it did not respond. After a few
@@ -255,13 +247,15 @@ static void attempt_read(struct operation *operation)
                             .query = &query,
                             .holders = all ? (struct holders){.has_self = true}
                                            : holders_of(api, query.namespace_name)};
-    core_each_member(api->host.core, count_member, &members_count);
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        members_count += member->status == CORE_MEMBER_ALIVE;
     survey.everyone =
         all || (query.name == NULL && query.within_ms == 0 && members_count <= SMALL_CLUSTER_MAX);
     query.bytes_max = LIST_BYTES_MAX / (all ? members_count + 1 : 1);
     /* This node's store also has the Events that it has not delivered yet. */
     held_select(api->events, &query, exchange_events(survey.exchange));
-    core_each_member(api->host.core, query_member, &survey);
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        query_member(&survey, member);
     operation->sources_count = survey.count + survey.holders.has_self;
     exchange_run(survey.exchange, backed_off_ms(operation, EXCHANGE_TIMEOUT_MS), on_read,
                  operation);

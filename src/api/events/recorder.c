@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/ingress.h"
+#include "base/backoff.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "events.h"
@@ -143,26 +144,14 @@ void record_assignment(struct api *api, struct bytes pod_uid)
 
 /* ---- Members */
 
-struct succession {
-    uint64_t subject, self;
-    /* Number of live members with IDs between `subject` and `self`, wrapping around. */
-    size_t between_count;
-};
-
-static bool count_between(void *context, const struct core_member *member)
-{
-    struct succession *succession = context;
-    if (member->status == CORE_MEMBER_ALIVE &&
-        member->node - succession->subject < succession->self - succession->subject)
-        succession->between_count++;
-    return true;
-}
-
 static bool is_witness(struct api *api, uint64_t node)
 {
-    struct succession succession = {.subject = node, .self = relay_self(api)};
-    core_each_member(api->host.core, count_between, &succession);
-    return succession.between_count < WITNESSES_COUNT;
+    const uint64_t self = relay_self(api);
+    size_t between_count = 0; /* Live members with IDs between the two, wrapping around. */
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        if (member->status == CORE_MEMBER_ALIVE && member->node - node < self - node)
+            between_count++;
+    return between_count < WITNESSES_COUNT;
 }
 
 static void emit_member(struct api *api, const struct core_member *member, bool warning,
@@ -222,9 +211,10 @@ int64_t recorder_replicas(struct api *api, const struct model_kind_info *kind,
     if (!kind->scalable || kind->is_custom)
         return -1;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object decision;
-    return model_decision_key(object->key, key) && core_object(api->host.core, key, &decision)
-               ? model_effective_replicas(decision.body, object->body)
+    const struct store_object *decision = NULL;
+    return model_decision_key(object->key, key) &&
+                   (decision = core_get(api->host.core, key)) != NULL
+               ? model_effective_replicas(decision->body, object->body)
                : model_stored_replicas(object->body);
 }
 
@@ -305,7 +295,7 @@ static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
 
 struct ingress_problems {
     struct api *api;
-    struct store_object object;
+    const struct store_object *object;
     const char *last_reason;
 };
 
@@ -315,34 +305,35 @@ static void record_ingress_problem(void *context, const char *reason, const char
 {
     struct ingress_problems *problems = context;
     if (strcmp(reason, problems->last_reason) != 0)
-        emit_workload(problems->api, &problems->object, true, reason, message);
+        emit_workload(problems->api, problems->object, true, reason, message);
     problems->last_reason = reason;
 }
 
 void ingress_record_problems(struct api *api, const char *key)
 {
     struct core *core = api->host.core;
-    struct ingress_problems problems = {.api = api, .last_reason = ""};
-    if (core_object(core, key, &problems.object) && problems.object.version.node == relay_self(api))
+    struct ingress_problems problems = {
+        .api = api, .object = core_get(core, key), .last_reason = ""};
+    if (problems.object != NULL && problems.object->version.node == relay_self(api))
         services_each_ingress_problem(core_services(core), key, record_ingress_problem, &problems);
 }
 
 void api_record_event(struct api *api, const struct effect *effect)
 {
-    struct store_object object;
-    if (core_object(api->host.core, (const char *)effect->key.data, &object))
-        emit_workload(api, &object, effect->is_warning, (const char *)effect->payload.data,
+    const struct store_object *object = core_get(api->host.core, (const char *)effect->key.data);
+    if (object != NULL)
+        emit_workload(api, object, effect->is_warning, (const char *)effect->payload.data,
                       (const char *)effect->text.data);
 }
 
 void record_stopped(struct api *api, const char *key)
 {
-    struct store_object ingress;
     char reason[512];
-    if (core_object(api->host.core, key, &ingress) && ingress.version.node == relay_self(api) &&
-        slice_text(slice_annotation(ingress.body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
+    const struct store_object *ingress = core_get(api->host.core, key);
+    if (ingress != NULL && ingress->version.node == relay_self(api) &&
+        slice_text(slice_annotation(ingress->body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
                    sizeof(reason)))
-        emit_workload(api, &ingress, true, "CanaryStopped", reason);
+        emit_workload(api, ingress, true, "CanaryStopped", reason);
 }
 
 void record_user_write(struct api *api, const struct model_kind_info *kind,
@@ -374,13 +365,13 @@ static void why_unscheduled(struct api *api, const uint8_t uid[static 16], char 
 static bool emit_pending(struct api *api, const char *key)
 {
     struct core *core = api->host.core;
-    struct store_object object;
     char reason[512] = "";
-    if (core_object(core, key, &object))
-        why_unscheduled(api, object.uid, reason);
+    const struct store_object *object = core_get(core, key);
+    if (object != NULL)
+        why_unscheduled(api, object->uid, reason);
     if (reason[0] != '\0')
-        emit_workload(api, &object, true, "FailedScheduling", reason);
-    return reason[0] != '\0' && !core_awaits_turn(core, object.uid);
+        emit_workload(api, object, true, "FailedScheduling", reason);
+    return reason[0] != '\0' && !core_awaits_turn(core, object->uid);
 }
 
 void recorder_tick(struct api *api)
@@ -397,9 +388,7 @@ void recorder_tick(struct api *api)
             drop_followed(recorder, i--);
             continue;
         }
-        followed->pause_ms *= 2;
-        if (followed->pause_ms > PENDING_MS_MAX)
-            followed->pause_ms = PENDING_MS_MAX;
+        followed->pause_ms = backoff_next_ms(followed->pause_ms, 0, PENDING_MS_MAX);
         followed->due_boot_ms = now_boot_ms + followed->pause_ms;
     }
 }

@@ -93,21 +93,6 @@ static size_t size_of(struct bytes body)
     return count;
 }
 
-struct tally {
-    const char *key;
-    size_t stored_count, others_count;
-};
-
-static bool tally_pool(void *context, const struct store_object *object)
-{
-    struct tally *tally = context;
-    if (strcmp(object->key, tally->key) == 0)
-        tally->stored_count = size_of(object->body);
-    else
-        tally->others_count += size_of(object->body);
-    return true;
-}
-
 static bool overlaps_service_range(struct bytes body, struct number_range range)
 {
     struct model_address_pool pool;
@@ -126,7 +111,8 @@ static bool overlaps_service_range(struct bytes body, struct number_range range)
 bool addresspool_admit(struct api_request *request, const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct tally tally = {.key = model_key_format(&object->key, key)};
+    size_t stored_count = 0, others_count = 0;
+    (void)model_key_format(&object->key, key);
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     const struct number_range range = core_service_range(request->api->host.core);
     size_t count = size_of(body);
@@ -137,14 +123,19 @@ bool addresspool_admit(struct api_request *request, const struct model_object *o
                         model_service_range_format(range, text));
         return false;
     }
-    core_each_object(request->api->host.core,
-                     model_key_prefix(&model_kind_addresspool, NULL, prefix), tally_pool, &tally);
-    if (count <= tally.stored_count || count + tally.others_count <= MODEL_POOL_ADDRESSES_MAX)
+    CORE_OBJECTS_FOREACH (pool, request->api->host.core,
+                          model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
+        if (strcmp(pool->key, key) == 0)
+            stored_count = size_of(pool->body);
+        else
+            others_count += size_of(pool->body);
+    }
+    if (count <= stored_count || count + others_count <= MODEL_POOL_ADDRESSES_MAX)
         return true;
     respond_failure(request, 403, "Forbidden", NULL,
                     "all AddressPools together would have %zu addresses, and the limit is %d; use "
                     "smaller ranges",
-                    count + tally.others_count, MODEL_POOL_ADDRESSES_MAX);
+                    count + others_count, MODEL_POOL_ADDRESSES_MAX);
     return false;
 }
 

@@ -211,24 +211,6 @@ static void take_history_page(void *state, const json_t *page)
             merge_warning(result, item);
 }
 
-struct history_absence {
-    const json_t *responders;
-    json_t *names;
-};
-
-static bool note_absent_node(void *context, const struct core_member *member)
-{
-    const struct history_absence *absence = context;
-    const struct bytes name = member->record->name;
-    char id[17];
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
-    if (member->status != CORE_MEMBER_LEFT && !member->banned &&
-        json_object_get(absence->responders, id) == NULL)
-        (void)json_array_append_new(absence->names,
-                                    json_stringn((const char *)name.data, name.size_bytes));
-    return true;
-}
-
 static int compare_last_seen(const void *a, const void *b)
 {
     return strcmp(field_text(*(json_t *const *)a, "lastTimestamp"),
@@ -238,14 +220,22 @@ static int compare_last_seen(const void *a, const void *b)
 static void finish_history(void *state, struct api_request *request)
 {
     const struct history_result *result = state;
-    struct history_absence absence = {result->responders, json_array()};
+    json_t *absent = json_array();
     json_t *items = merged_items(result);
     if (!result->is_usage)
         json_list_sort(items, compare_last_seen);
-    core_each_member(request->api->host.core, note_absent_node, &absence);
+    CORE_MEMBERS_FOREACH (member, request->api->host.core) {
+        const struct bytes name = member->record->name;
+        char id[17];
+        (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+        if (member->status != CORE_MEMBER_LEFT && !member->banned &&
+            json_object_get(result->responders, id) == NULL)
+            (void)json_array_append_new(absent,
+                                        json_stringn((const char *)name.data, name.size_bytes));
+    }
     respond_json(request, 200,
                  json_pack("{s:o, s:b, s:o}", "items", items, "truncated",
-                           (int)result->is_truncated, "unavailable", absence.names));
+                           (int)result->is_truncated, "unavailable", absent));
 }
 
 static const struct gather_handler history_handler = {

@@ -60,16 +60,17 @@ static void draft_about_owners(struct history_draft *draft, const struct model_k
 {
     const struct core *core = draft->api->host.core;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct store_object object;
-    if (kind == NULL || !lookup_object(core, kind, namespace_name, name, &object))
+    const struct store_object *object = NULL;
+    if (kind == NULL || (object = lookup_get(core, kind, namespace_name, name)) == NULL)
         return;
     for (int depth = 0; depth < HISTORY_OWNERS_MAX; depth++) {
-        if (model_owners_of(object.body, owners) == 0 || !core_object(core, owners[0].key, &object))
+        if (model_owners_of(object->body, owners) == 0 ||
+            (object = core_get(core, owners[0].key)) == NULL)
             return;
-        kind = model_key_kind(object.key);
+        kind = model_key_kind(object->key);
         if (kind == NULL || kind->is_custom)
             return;
-        draft_about(draft, kind->name, strrchr(object.key, '/') + 1);
+        draft_about(draft, kind->name, strrchr(object->key, '/') + 1);
     }
 }
 

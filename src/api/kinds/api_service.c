@@ -36,18 +36,20 @@ static void add(struct collector *collector, const struct core_member *member)
     collector->hash = hash64_pair(collector->hash, (uint64_t)endpoint->ip << 16 | *port);
 }
 
-static bool visit(void *context, const struct core_member *member)
+static void add_members(const struct core *core, struct collector *collector)
 {
     static const uint8_t ipv4[12] = {[10] = 0xff, [11] = 0xff};
-    struct collector *collector = context;
-    const struct wire_member *record = member->record;
-    bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    bool is_wanted =
-        collector->nodes != (member->self ? API_SERVICE_OTHER_NODES : API_SERVICE_THIS_NODE);
-    if (is_wanted && is_live && !member->banned && record->api_port != 0 &&
-        memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
-        add(collector, member);
-    return collector->count < ENDPOINTS_MAX;
+    CORE_MEMBERS_FOREACH (member, core) {
+        const struct wire_member *record = member->record;
+        bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
+        bool is_wanted =
+            collector->nodes != (member->self ? API_SERVICE_OTHER_NODES : API_SERVICE_THIS_NODE);
+        if (is_wanted && is_live && !member->banned && record->api_port != 0 &&
+            memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
+            add(collector, member);
+        if (collector->count == ENDPOINTS_MAX)
+            break;
+    }
 }
 
 const struct service *api_service_preferring(const struct core *core, enum api_service_nodes nodes,
@@ -72,10 +74,10 @@ const struct service *api_service_preferring(const struct core *core, enum api_s
         .nodes = nodes,
         .endpoints = arena_alloc(arena, ENDPOINTS_MAX, sizeof(*collector.endpoints))};
     struct service *service = arena_alloc(arena, 1, sizeof(*service));
-    core_each_member(core, visit, &collector);
+    add_members(core, &collector);
     if (collector.count == 0) {
         collector.nodes = API_SERVICE_ALL_NODES;
-        core_each_member(core, visit, &collector);
+        add_members(core, &collector);
     }
     *service = (struct service){.spec = spec,
                                 .namespace_name = spec->namespace_name,

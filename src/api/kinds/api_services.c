@@ -92,16 +92,12 @@ json_t *apiservices_find(struct api *api, const char *namespace_name, const char
 
 /* ---- Lists */
 
-static bool add_name(void *names, const struct store_object *object)
-{
-    return json_object_set_new(names, object->key + strlen(APISERVICES_PREFIX), json_true()) == 0;
-}
-
 bool apiservices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                       list_item add, void *context)
 {
     json_t *names = json_deep_copy(known_local_names(api)), *value = NULL;
-    core_each_raw_object_after(api->host.core, APISERVICES_PREFIX, "", add_name, names);
+    CORE_OBJECTS_FOREACH (object, api->host.core, APISERVICES_PREFIX, .is_raw = true)
+        (void)json_object_set_new(names, object->key + strlen(APISERVICES_PREFIX), json_true());
     const char **sorted = MEM_NEW_ARRAY(const char *, json_object_size(names)), *name = NULL;
     size_t count = 0, added_count = 0;
     json_object_foreach(names, name, value)

@@ -54,10 +54,9 @@ static bool is_of_rival(struct api *api, const struct store_object *autoscaler,
                         struct bytes decision)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct store_object rival;
     return model_owners_of(decision, owners) > 0 && strcmp(owners[0].key, autoscaler->key) != 0 &&
            model_key_kind(owners[0].key) == model_key_kind(autoscaler->key) &&
-           core_object(api->host.core, owners[0].key, &rival);
+           core_get(api->host.core, owners[0].key) != NULL;
 }
 
 static void show_limit(const char *limit, wall_ms_t since_wall_ms, json_t *status)
@@ -98,7 +97,6 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
                         const struct store_object *autoscaler, json_t *status)
 {
     const wall_ms_t created_wall_ms = autoscaler->created_wall_ms;
-    struct store_object decision;
     int64_t wanted = field_number(target, "spec.replicas", 1);
     (void)json_object_set_new(status, "currentReplicas",
                               json_integer(field_number(target, "status.replicas", 0)));
@@ -111,12 +109,13 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
                                 created_wall_ms);
         return;
     }
-    const bool has_decision = autoscaled_decision(api, key, &decision);
-    if (has_decision && is_of_rival(api, autoscaler, decision.body))
+    const struct store_object *decision = autoscaled_decision(api, key);
+    const bool has_decision = decision != NULL;
+    if (has_decision && is_of_rival(api, autoscaler, decision->body))
         (void)present_condition(status, "ScalingActive", false, "AmbiguousSelector",
                                 "another autoscaler controls the same target", created_wall_ms);
     else if (has_decision)
-        show_decision(api, &decision, status);
+        show_decision(api, decision, status);
     else
         (void)present_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
                                 "no metrics are available for the target's pods yet",

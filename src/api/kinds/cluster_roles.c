@@ -137,40 +137,29 @@ static bool selects(const json_t *role, const json_t *other)
     return false;
 }
 
-struct collection {
-    struct api *api;
-    json_t *roles;
-};
-
-static bool collect(void *context, const struct store_object *object)
-{
-    const struct collection *collection = context;
-    (void)json_array_append(collection->roles, clusterrole_parsed(collection->api, object));
-    return true;
-}
-
 /* Returns `role`, followed by every role that it selects, directly or through other roles. With
  * `is_reversed`, those that select it follow instead. */
 static json_t *follow_selectors(struct api *api, json_t *role, bool is_reversed)
 {
-    struct collection others = {.api = api, .roles = json_array()};
+    json_t *others = json_array();
     json_t *selected = json_pack("[O]", role);
     for (size_t i = 0; i < BUILTINS_COUNT; i++)
-        (void)json_array_append_new(others.roles, builtin_new(i));
-    core_each_object(api->host.core, PREFIX, collect, &others);
+        (void)json_array_append_new(others, builtin_new(i));
+    CORE_OBJECTS_FOREACH (object, api->host.core, PREFIX)
+        (void)json_array_append(others, clusterrole_parsed(api, object));
     JSON_ARRAY_FOREACH (known, selected) {
         bool continues = is_reversed || json_object_get(known, "aggregationRule") != NULL;
-        for (size_t j = 0; continues && j < json_array_size(others.roles);) {
-            json_t *other = json_array_get(others.roles, j);
+        for (size_t j = 0; continues && j < json_array_size(others);) {
+            json_t *other = json_array_get(others, j);
             if (!(is_reversed ? selects(other, known) : selects(known, other))) {
                 j++;
                 continue;
             }
             (void)json_array_append(selected, other);
-            (void)json_array_remove(others.roles, j);
+            (void)json_array_remove(others, j);
         }
     }
-    json_decref(others.roles);
+    json_decref(others);
     return selected;
 }
 
@@ -233,22 +222,17 @@ void clusterroles_forget(struct api *api, const char *key)
     (void)json_object_del(api->rights, COMPUTED);
 }
 
-static bool find_stored(struct api *api, const char *name, struct store_object *ret_object)
-{
-    return lookup_object(api->host.core, &model_kind_clusterrole, "", name, ret_object);
-}
-
 bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_role)
 {
     size_t builtin = builtin_find(name);
-    struct store_object object;
-    if (builtin == BUILTINS_COUNT && !find_stored(api, name, &object))
+    const struct store_object *object = NULL;
+    if (builtin == BUILTINS_COUNT &&
+        (object = lookup_get(api->host.core, &model_kind_clusterrole, "", name)) == NULL)
         return false;
     json_t *computed = computed_rules(api);
     if (json_object_get(computed, name) == NULL) {
-        json_auto_t *role = builtin < BUILTINS_COUNT
-                                ? builtin_new(builtin)
-                                : json_incref(clusterrole_parsed(api, &object));
+        json_auto_t *role = builtin < BUILTINS_COUNT ? builtin_new(builtin)
+                                                     : json_incref(clusterrole_parsed(api, object));
         (void)json_object_set_new(computed, name, clusterroles_rules(api, role));
     }
     *ret_role =
@@ -326,20 +310,13 @@ bool clusterroles_each(struct api *api, const char *namespace_name, struct list_
 
 json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct store_object object;
     size_t builtin = builtin_find(name);
     (void)namespace_name;
     if (builtin < BUILTINS_COUNT)
         return present_builtin(api, builtin);
-    return find_stored(api, name, &object) ? present_object(api, &object, &model_kind_clusterrole)
-                                           : NULL;
-}
-
-static bool note_if_aggregated(void *context, const struct store_object *object)
-{
-    if (json_object_get(clusterrole_parsed(context, object), "aggregationRule") != NULL)
-        change_note(context, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
-    return true;
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_clusterrole, "", name);
+    return object != NULL ? present_object(api, object, &model_kind_clusterrole) : NULL;
 }
 
 /* Any change of a role may change the rules of the aggregated roles. */
@@ -347,7 +324,9 @@ void clusterroles_note_change(struct api *api, const char *key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     (void)key;
-    core_each_object(api->host.core, PREFIX, note_if_aggregated, api);
+    CORE_OBJECTS_FOREACH (object, api->host.core, PREFIX)
+        if (json_object_get(clusterrole_parsed(api, object), "aggregationRule") != NULL)
+            change_note(api, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
     for (size_t i = 0; i < BUILTINS_COUNT; i++) {
         (void)snprintf(text, sizeof(text), PREFIX "%s", builtins[i].name);
         if (builtins[i].rules == NULL)

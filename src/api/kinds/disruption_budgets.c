@@ -44,12 +44,12 @@ static json_t *scaled_owner(struct tally *tally, const json_t *pod)
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_owner above[MODEL_OWNERS_MAX];
     struct model_key key;
-    struct store_object revision;
+    const struct store_object *revision = NULL;
     if (kind != NULL && kind->revision_label != NULL &&
         model_key_of(&key, kind, field_text(pod, "metadata.namespace"),
                      field_text(owner, "name")) &&
-        core_object(tally->api->host.core, model_key_format(&key, text), &revision) &&
-        model_owners_of(revision.body, above) > 0 && model_key_parse(above[0].key, &key) &&
+        (revision = core_get(tally->api->host.core, model_key_format(&key, text))) != NULL &&
+        model_owners_of(revision->body, above) > 0 && model_key_parse(above[0].key, &key) &&
         model_kind_info(key.kind)->revisions == kind)
         return model_owner_reference(&key, above[0].uid);
     return json_incref(owner);
@@ -148,20 +148,13 @@ static struct model_budget_state state_of(struct api *api, const char *namespace
 
 /* ---- Finding a pod's budget */
 
-struct search {
-    const json_t *pod;
-    struct match *match;
-};
-
-static bool match_budget(void *context, const struct store_object *object)
+static void match_budget(const json_t *pod, struct match *match, const struct store_object *object)
 {
-    struct search *search = context;
-    struct match *match = search->match;
     struct model_budget budget;
     struct model_key key;
     json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
-        if (!model_budget_selects(&budget, search->pod)) {
+        if (!model_budget_selects(&budget, pod)) {
             model_budget_fini(&budget);
         } else if (match->count++ > 0) {
             model_budget_fini(&budget);
@@ -171,20 +164,18 @@ static bool match_budget(void *context, const struct store_object *object)
             memcpy(match->name, key.name, sizeof(match->name));
         }
     }
-    return true;
 }
 
 void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const char *namespace_name = field_text(pod, "metadata.namespace");
-    struct search search = {.pod = pod, .match = ret_match};
     *ret_match = (struct match){.count = 0};
     struct core *core = api->host.core;
     uint64_t hidden_count = core_hidden_count(core);
-    core_each_object(core,
-                     model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix),
-                     match_budget, &search);
+    CORE_OBJECTS_FOREACH (object, core,
+                          model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix))
+        match_budget(pod, ret_match, object);
     ret_match->is_incomplete = core_hidden_count(core) != hidden_count;
     if (ret_match->count > 0)
         ret_match->state = state_of(api, namespace_name, &ret_match->budget, NULL);

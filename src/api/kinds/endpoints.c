@@ -11,8 +11,8 @@
 #include "lookup/lookup.h"
 #include "model/decode/endpoints.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/owner.h"
 
 #define LABEL_SKIP_MIRROR "endpointslice.kubernetes.io/skip-mirror"
@@ -131,14 +131,17 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
     char uid[MODEL_UID_TEXT_BYTES];
     uint8_t own_uid[16];
     struct model_key key;
-    struct store_object object = {.created_wall_ms = 0};
     const struct model_kind_info *source =
         endpoints_are_generated(service) ? &model_kind_service : &model_kind_endpoints;
     if (is_api(service))
         return api_metadata(api, service, name);
-    (void)lookup_object(api->host.core, source, service->namespace_name, service->name, &object);
-    json_auto_t *body = model_stored_parse(object.body.data, object.body.size_bytes);
-    json_t *labels = json_deep_copy(field_at(body, "metadata.labels"));
+    const struct store_object *stored =
+        lookup_get(api->host.core, source, service->namespace_name, service->name);
+    const struct store_object object =
+        stored != NULL ? *stored : (struct store_object){.key = NULL};
+    json_t *labels = json_object();
+    KUBE_FOREACH (label, KUBE_METADATA(stored)->labels)
+        (void)json_object_set_new(labels, label.key, json_string(label.value));
     for (uint64_t i = 0; i < 2; i++) {
         uint64_t hash =
             hash64(object.uid, sizeof(object.uid),
@@ -150,7 +153,7 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
         "{s:s, s:s, s:s, s:o, s:o}", "name", name != NULL ? name : service->name, "namespace",
         service->namespace_name, "uid", uid, "resourceVersion", revision_of_object(api, &object),
         "creationTimestamp", present_time(object.created_wall_ms));
-    (void)json_object_set_new(metadata, "labels", labels != NULL ? labels : json_object());
+    (void)json_object_set_new(metadata, "labels", labels);
     add_labels(service, name != NULL, json_object_get(metadata, "labels"));
     if (name != NULL && model_key_of(&key, source, service->namespace_name, service->name))
         (void)json_object_set_new(metadata, "ownerReferences",
@@ -252,16 +255,16 @@ static json_t *slice_of(struct api *api, const struct service *service, size_t i
 /* Returns the `subsets` of the Endpoints to mirror, as text; empty if there are none. */
 static struct bytes mirrored_subsets(struct api *api, const struct service *service)
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     if (service == NULL || service->spec == NULL ||
         service->spec->type == MODEL_SERVICE_EXTERNAL_NAME ||
-        !lookup_object(api->host.core, &model_kind_endpoints, service->namespace_name,
-                       service->name, &object))
+        (object = lookup_get(api->host.core, &model_kind_endpoints, service->namespace_name,
+                             service->name)) == NULL)
         return (struct bytes){.data = NULL};
-    const struct bytes labels = slice_member(slice_from_member(object.body, "metadata"), "labels");
+    const struct bytes labels = slice_member(slice_from_member(object->body, "metadata"), "labels");
     return bytes_equal_string(slice_member(labels, LABEL_SKIP_MIRROR), "\"true\"")
                ? (struct bytes){.data = NULL}
-               : slice_member(object.body, "subsets");
+               : slice_member(object->body, "subsets");
 }
 
 static void mirror_addresses(const json_t *addresses, bool is_ready, json_t *endpoints)

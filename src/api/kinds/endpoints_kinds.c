@@ -62,10 +62,8 @@ static size_t generated_endpoints_count(struct api *api, const struct service *s
 static json_t *find_written(struct api *api, const struct model_kind_info *kind,
                             const char *namespace_name, const char *name)
 {
-    struct store_object object;
-    return lookup_object(api->host.core, kind, namespace_name, name, &object)
-               ? present_object(api, &object, kind)
-               : NULL;
+    const struct store_object *object = lookup_get(api->host.core, kind, namespace_name, name);
+    return object != NULL ? present_object(api, object, kind) : NULL;
 }
 
 /* ---- Lists */

@@ -192,8 +192,9 @@ const struct implicit implicit_default_account = {.name = "default"};
 json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name)
 {
     const struct resource_path path = {&model_kind_serviceaccount, namespace_name, name, NULL};
-    struct store_object object;
-    if (lookup_object(api->host.core, &model_kind_serviceaccount, namespace_name, name, &object))
-        return present_object(api, &object, path.kind);
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_serviceaccount, namespace_name, name);
+    if (object != NULL)
+        return present_object(api, object, path.kind);
     return implicit_exists(api, &path) ? implicit_present(api, &path) : NULL;
 }

@@ -34,22 +34,18 @@
 /* Maximum Secrets whose keys are verified for a status. */
 #define VERIFIED_MAX 16
 
-static bool find_class(const struct core *core, const char *name, struct store_object *ret_class)
-{
-    return name[0] != '\0' && lookup_object(core, &model_kind_ingressclass, "", name, ret_class);
-}
-
 bool ingress_is_served(const struct core *core, const char *class_name)
 {
-    struct store_object class;
-    return !find_class(core, class_name, &class) || model_ingress_class_served(class.body);
+    const struct store_object *class = lookup_get(core, &model_kind_ingressclass, "", class_name);
+    return class == NULL || model_ingress_class_served(class->body);
 }
 
 bool ingress_is_auth_server(const struct core *core, const char *namespace_name, const char *name)
 {
-    struct store_object service;
-    return lookup_object(core, &model_kind_service, namespace_name, name, &service) &&
-           bytes_equal_string(slice_annotation(service.body, MODEL_ANNOTATION_AUTH_SERVER),
+    const struct store_object *service =
+        lookup_get(core, &model_kind_service, namespace_name, name);
+    return service != NULL &&
+           bytes_equal_string(slice_annotation(service->body, MODEL_ANNOTATION_AUTH_SERVER),
                               "\"true\"");
 }
 
@@ -57,9 +53,9 @@ bool ingress_is_auth_server(const struct core *core, const char *namespace_name,
  * no IngressClass defines, but another controller may be responsible for those. */
 static bool is_own_class(const struct core *core, const char *name)
 {
-    struct store_object class;
-    if (find_class(core, name, &class))
-        return model_ingress_class_served(class.body);
+    const struct store_object *class = lookup_get(core, &model_kind_ingressclass, "", name);
+    if (class != NULL)
+        return model_ingress_class_served(class->body);
     return name[0] == '\0' || strcmp(name, "shoal") == 0 || strcmp(name, "nginx") == 0;
 }
 
@@ -69,25 +65,14 @@ size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[stat
     struct model_ingress_canary *canary = &ingress->canary;
     const struct model_key key = model_canary_progress_key(ingress->namespace_name, uid);
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object progress;
+    const struct store_object *progress = NULL;
     if (canary->steps.count == 0 || canary->stopped[0] != '\0' ||
-        !core_object(core, model_key_format(&key, text), &progress))
+        (progress = core_get(core, model_key_format(&key, text))) == NULL)
         return 0;
     size_t index =
-        model_canary_step_at(&canary->steps, model_canary_progress_weight(progress.body));
+        model_canary_step_at(&canary->steps, model_canary_progress_weight(progress->body));
     canary->weight = canary->steps.items[index].weight;
     return index + 1;
-}
-
-static bool add_node(void *context, const struct core_member *member)
-{
-    json_t *list = context;
-    char text[ADDRESS_TEXT_BYTES_MAX];
-    if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
-        return true;
-    (void)address_format_ip(member->record->address.ip, text);
-    (void)json_array_append_new(list, json_pack("{s:s}", "ip", text));
-    return true;
 }
 
 /* ---- Problems */
@@ -232,17 +217,17 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object object;
+    const struct store_object *object = NULL;
     clear_pem(certificate);
     if (!model_key_set(&key, MODEL_KIND_SECRET, namespace_name, name) ||
-        !core_object(host->core, model_key_format(&key, text), &object))
+        (object = core_get(host->core, model_key_format(&key, text))) == NULL)
         return error_set(error, ERROR_NOT_FOUND, "Secret %s does not exist", name);
-    if (certificate->read_bytes + object.body.size_bytes > SECRETS_BYTES_MAX)
+    if (certificate->read_bytes + object->body.size_bytes > SECRETS_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
                          "the Secrets of one Ingress are limited to %zu MiB in total",
                          SECRETS_BYTES_MAX >> 20);
-    certificate->read_bytes += object.body.size_bytes;
-    json_auto_t *secret = model_stored_parse(object.body.data, object.body.size_bytes);
+    certificate->read_bytes += object->body.size_bytes;
+    json_auto_t *secret = model_stored_parse(object->body.data, object->body.size_bytes);
     int result = vault_open(host, text, secret, error);
     if (result == 0) {
         take_value(secret, "tls.crt", &certificate->chain);
@@ -340,11 +325,11 @@ int ingress_users_read(const struct api_host *host, const struct model_ingress *
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object object;
+    const struct store_object *object = NULL;
     if (!model_key_set(&key, MODEL_KIND_SECRET, ingress->namespace_name, ingress->access.secret) ||
-        !core_object(host->core, model_key_format(&key, text), &object))
+        (object = core_get(host->core, model_key_format(&key, text))) == NULL)
         return error_set(error, ERROR_NOT_FOUND, "it does not exist");
-    json_auto_t *secret = model_stored_parse(object.body.data, object.body.size_bytes);
+    json_auto_t *secret = model_stored_parse(object->body.data, object->body.size_bytes);
     int result = vault_open(host, text, secret, error);
     if (result == 0)
         result = take_users(secret, ingress->access.secret_is_map, users, error);
@@ -471,7 +456,13 @@ json_t *ingress_status(struct api *api, const struct store_object *object)
         nodes = json_array();
         floating_list_ingress(api, nodes);
         if (json_array_size(nodes) == 0)
-            core_each_member(api->host.core, add_node, nodes);
+            CORE_MEMBERS_FOREACH (member, api->host.core) {
+                char text[ADDRESS_TEXT_BYTES_MAX];
+                if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
+                    continue;
+                (void)address_format_ip(member->record->address.ip, text);
+                (void)json_array_append_new(nodes, json_pack("{s:s}", "ip", text));
+            }
     }
     model_ingress_fini(&ingress);
     return json_pack("{s:{s:o*}}", "loadBalancer", "ingress", nodes);
@@ -531,15 +522,15 @@ void gateway_faults_find(struct api *api, const struct store_object *object,
     const struct gateway_report *report = services_gateway_report(services, object->key);
     struct ingress_faults *faults = ret_faults;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object stored;
+    const struct store_object *stored = NULL;
     struct model_ingress ingress;
     struct arena arena;
     size_t spent_bytes = 0;
     *faults = (struct ingress_faults){.is_served = report != NULL && report->is_own};
     if (!faults->is_served || !model_status_key_of(object->key, object->uid, key) ||
-        !core_object(api->host.core, key, &stored))
+        (stored = core_get(api->host.core, key)) == NULL)
         return;
-    json_auto_t *status = slice_parse(slice_member(stored.body, "status"));
+    json_auto_t *status = slice_parse(slice_member(stored->body, "status"));
     check_conditions(status, faults);
     JSON_ARRAY_FOREACH (listener, json_object_get(status, "listeners"))
         check_conditions(listener, faults);

@@ -119,7 +119,7 @@ struct autoscaled {
 /* Returns false if the `scaleTargetRef` names no object that can be scaled. */
 bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *reference,
                      struct autoscaled *ret_target);
-bool autoscaled_decision(struct api *api, const char *target, struct store_object *ret_decision);
+const struct store_object *autoscaled_decision(struct api *api, const char *target); /* Or NULL. */
 
 /* ---- volumes/volumes.c: hooks for `struct api_kind` */
 void pvc_enrich(struct api *api, const struct store_object *object, json_t *json);

@@ -19,9 +19,8 @@ struct remaining {
     json_t *finalizers;        /* The number of objects with each finalizer. */
 };
 
-static bool count_object(void *context, const struct store_object *object)
+static bool count_object(struct remaining *remaining, const struct store_object *object)
 {
-    struct remaining *remaining = context;
     json_auto_t *names =
         slice_parse(slice_member(slice_from_member(object->body, "metadata"), "finalizers"));
     JSON_ARRAY_FOREACH (item, names) {
@@ -54,8 +53,9 @@ static void describe_remaining(struct api *api, const char *name, struct buf *ob
         remaining.count = 0;
         if (kind->namespaced && kind->writable &&
             (kind->custom == NULL || kind->custom == kind->custom->definition->storage))
-            core_each_object(api->host.core, model_key_prefix(kind, name, prefix), count_object,
-                             &remaining);
+            CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(kind, name, prefix))
+                if (!count_object(&remaining, object))
+                    break;
         if (kind->standalone && remaining.count < pods_count)
             remaining.count = pods_count;
         if (remaining.count > 0)

@@ -232,60 +232,28 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
     return node;
 }
 
-struct node_listing {
-    struct api *api;
-    /* The node to find. If NULL, every node with an ID above `after` is passed to `add`. */
-    const char *name;
-    uint64_t after;
-    struct list_cursor *cursor;
-    list_item add;
-    void *context;
-    bool stopped;
-    json_t *found;
-};
-
-static bool add_node(struct node_listing *listing, const struct core_member *member)
-{
-    if (listing->add(listing->context, nodes_present(listing->api, member)))
-        (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%" PRIu64,
-                       member->node);
-    else
-        listing->stopped = true;
-    return !listing->stopped;
-}
-
-static bool visit(void *context, const struct core_member *member)
-{
-    struct node_listing *listing = context;
-    if (!member->listed)
-        return true;
-    if (listing->name == NULL)
-        return member->node <= listing->after || add_node(listing, member);
-    if (!bytes_equal_string(member->record->name, listing->name))
-        return true;
-    listing->found = nodes_present(listing->api, member);
-    return false;
-}
-
 bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                 list_item add, void *context)
 {
-    struct node_listing listing = {.api = api,
-                                   .after = strtoull(cursor->after, NULL, 10),
-                                   .cursor = cursor,
-                                   .add = add,
-                                   .context = context};
+    const uint64_t after = strtoull(cursor->after, NULL, 10);
     (void)namespace_name;
-    core_each_member(api->host.core, visit, &listing);
-    return !listing.stopped;
+    CORE_MEMBERS_FOREACH (member, api->host.core) {
+        if (!member->listed || member->node <= after)
+            continue;
+        if (!add(context, nodes_present(api, member)))
+            return false;
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%" PRIu64, member->node);
+    }
+    return true;
 }
 
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct node_listing listing = {.api = api, .name = name};
     (void)namespace_name;
-    core_each_member(api->host.core, visit, &listing);
-    return listing.found;
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        if (member->listed && bytes_equal_string(member->record->name, name))
+            return nodes_present(api, member);
+    return NULL;
 }
 
 /* Serves GET /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}, which kubectl

@@ -36,22 +36,20 @@ bool priorityclasses_each(struct api *api, const char *namespace_name, struct li
 
 json_t *priorityclasses_find(struct api *api, const char *namespace_name, const char *name)
 {
-    struct store_object object;
     size_t builtin = model_priority_builtin_find(name);
     (void)namespace_name;
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         return present_builtin(builtin);
-    return lookup_object(api->host.core, &model_kind_priorityclass, "", name, &object)
-               ? present_object(api, &object, &model_kind_priorityclass)
-               : NULL;
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_priorityclass, "", name);
+    return object != NULL ? present_object(api, object, &model_kind_priorityclass) : NULL;
 }
 
 void priorityclasses_check(struct api_request *request, const char *name)
 {
-    struct store_object object;
     buf_auto_t warning = BUF_INIT;
     if (name[0] == '\0' || priorityclasses_is_builtin(name) ||
-        lookup_object(request->api->host.core, &model_kind_priorityclass, "", name, &object))
+        lookup_get(request->api->host.core, &model_kind_priorityclass, "", name) != NULL)
         return;
     buf_printf(
         &warning,

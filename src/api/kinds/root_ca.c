@@ -66,12 +66,6 @@ static void note_config_map(struct api *api, const char *namespace_name, const c
         change_note(api, key, EFFECT_CHANGED, (struct bytes){.data = NULL});
 }
 
-static bool note_root_ca(void *api, const struct store_object *namespace)
-{
-    note_config_map(api, strrchr(namespace->key, '/') + 1, ROOT_CA);
-    return true;
-}
-
 void api_authority_changed(struct api *api)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -79,8 +73,9 @@ void api_authority_changed(struct api *api)
                     implicit_extension_authentication.name);
     for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
         note_config_map(api, namespaces_builtin[i], ROOT_CA);
-    core_each_object(api->host.core, model_key_prefix(&model_kind_namespace, NULL, prefix),
-                     note_root_ca, api);
+    CORE_OBJECTS_FOREACH (namespace, api->host.core,
+                          model_key_prefix(&model_kind_namespace, NULL, prefix))
+        note_config_map(api, strrchr(namespace->key, '/') + 1, ROOT_CA);
 }
 
 static bool is_root_ca(const json_t *object)

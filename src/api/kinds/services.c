@@ -56,11 +56,6 @@ void service_enrich(struct api *api, const struct store_object *object, json_t *
                                       json_integer(service->node_ports[i]));
 }
 
-struct balancer_nodes {
-    const struct service *service;
-    json_t *ingress;
-};
-
 static bool has_endpoint(const struct service *service, const struct core_member *member)
 {
     const struct bytes name = member->record->name;
@@ -73,18 +68,15 @@ static bool has_endpoint(const struct service *service, const struct core_member
     return false;
 }
 
-static bool add_node(void *context, const struct core_member *member)
+static void add_node(const struct service *service, json_t *ingress,
+                     const struct core_member *member)
 {
-    const struct balancer_nodes *balancer_nodes = context;
     char text[ADDRESS_TEXT_BYTES_MAX];
     if (member->status != CORE_MEMBER_ALIVE || member->banned ||
-        (balancer_nodes->service->spec->external_local &&
-         !has_endpoint(balancer_nodes->service, member)))
-        return true;
+        (service->spec->external_local && !has_endpoint(service, member)))
+        return;
     (void)address_format_ip(member->record->address.ip, text);
-    (void)json_array_append_new(balancer_nodes->ingress,
-                                json_pack("{s:s, s:s}", "ip", text, "ipMode", "VIP"));
-    return true;
+    (void)json_array_append_new(ingress, json_pack("{s:s, s:s}", "ip", text, "ipMode", "VIP"));
 }
 
 /* Adds a condition that reports a problem. Transition times are not tracked. The time of the last
@@ -183,15 +175,16 @@ void service_diagnose(struct api *api, const struct store_object *object, json_t
  * taken. */
 static json_t *list_addresses(struct api *api, const struct service *service)
 {
-    struct balancer_nodes balancer_nodes = {.service = service, .ingress = json_array()};
+    json_t *ingress = json_array();
     if (service->floating_ip != 0)
         (void)json_array_append_new(
-            balancer_nodes.ingress,
+            ingress,
             json_pack("{s:o, s:s}", "ip", present_ipv4(service->floating_ip), "ipMode", "VIP"));
     else if (service->spec->type == MODEL_SERVICE_LOAD_BALANCER &&
              service->spec->floating_ip == 0 && !service->port_taken && !service->over_budget)
-        core_each_member(api->host.core, add_node, &balancer_nodes);
-    return balancer_nodes.ingress;
+        CORE_MEMBERS_FOREACH (member, api->host.core)
+            add_node(service, ingress, member);
+    return ingress;
 }
 
 json_t *service_status(struct api *api, const struct store_object *object)
@@ -328,24 +321,12 @@ static const char *wanted_address(const json_t *spec)
     return single[0] == '\0' && first != NULL ? first : single;
 }
 
-struct node_search {
-    uint32_t ip;
-    bool found;
-};
-
-static bool compare_node_address(void *context, const struct core_member *member)
-{
-    struct node_search *search = context;
-    search->found = member->status != CORE_MEMBER_LEFT &&
-                    load_be32(member->record->address.ip + 12) == search->ip;
-    return !search->found;
-}
-
 static bool is_node_address(const struct writing *writing, uint32_t ip)
 {
-    struct node_search search = {.ip = ip};
-    core_each_member(writing->core, compare_node_address, &search);
-    return search.found;
+    CORE_MEMBERS_FOREACH (member, writing->core)
+        if (member->status != CORE_MEMBER_LEFT && load_be32(member->record->address.ip + 12) == ip)
+            return true;
+    return false;
 }
 
 /* Returns a free cluster IP that no node has, or 0. Each attempt starts at another place. */
@@ -568,10 +549,11 @@ static bool check_budget(struct api_request *request, const struct writing *writ
 
 static json_t *stored_service(struct api *api, const struct resource_path *path, const char *name)
 {
-    struct store_object object;
-    if (!lookup_object(api->host.core, &model_kind_service, path->namespace_name, name, &object))
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_service, path->namespace_name, name);
+    if (object == NULL)
         return NULL;
-    return model_body_parse(object.body);
+    return model_body_parse(object->body);
 }
 
 bool service_choose(struct api_request *request, const struct resource_path *path, json_t *json)

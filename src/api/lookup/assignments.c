@@ -20,24 +20,17 @@ const char *pods_uid(const struct wire_assignment *assignment, enum model_kind k
 struct store_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment)
 {
     struct store_assignment_cursor at = {.ordinal = assignment->slot.ordinal,
-                                        .node = assignment->node};
+                                         .node = assignment->node};
     memcpy(at.workload_uid, assignment->slot.workload_uid, sizeof(at.workload_uid));
     memcpy(at.pod_uid, assignment->pod_uid, sizeof(at.pod_uid));
     return at;
 }
 
-static bool note_found(void *context, const struct wire_assignment *assignment)
-{
-    (void)assignment;
-    *(bool *)context = true;
-    return false;
-}
-
 bool pods_exist_of(const struct api *api, const uint8_t workload_uid[static 16])
 {
-    bool found = false;
-    core_each_assignment_of(api->host.core, workload_uid, note_found, &found);
-    return found;
+    STORE_BRIEFS_FOREACH (brief, core_store(api->host.core), .workload_uid = workload_uid)
+        return true;
+    return false;
 }
 
 struct assignment_search {
@@ -65,7 +58,9 @@ bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *nam
                   struct wire_assignment *ret_assignment)
 {
     struct assignment_search search = {.name = name, .uid = "", .assignment = ret_assignment};
-    core_each_assignment_of_slot(api->host.core, slot, match_assignment, &search);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core), .slot = slot)
+        if (!match_assignment(&search, assignment))
+            break;
     return search.found;
 }
 
@@ -78,7 +73,9 @@ static bool find_assignment(struct api *api, const char *namespace_name,
     if (!model_key_set(&key, MODEL_KIND_POD, namespace_name, search.name))
         return false;
     if (changes_pod_slot(api, model_key_format(&key, text), &slot))
-        core_each_assignment_of_slot(api->host.core, &slot, match_assignment, &search);
+        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core), .slot = &slot)
+            if (!match_assignment(&search, assignment))
+                break;
     if (!search.found)
         core_each_assignment_by_name(api->host.core, namespace_name, search.name, match_assignment,
                                      &search);
@@ -97,12 +94,12 @@ bool pods_exists(struct api *api, const char *namespace_name, const char *name, 
 {
     char text[MODEL_UID_TEXT_BYTES];
     struct wire_assignment assignment;
-    struct store_object object;
+    const struct store_object *object = NULL;
     /* Clients know a standalone Pod by the UID of its object. */
     return find_assignment(
                api, namespace_name,
                (struct assignment_search){.name = name, .uid = uid, .assignment = &assignment}) ||
-           (lookup_object(api->host.core, &model_kind_pod, namespace_name, name, &object) &&
-            !model_pod_is_mirror(object.body) &&
-            (uid[0] == '\0' || strcmp(model_uid_format(object.uid, text), uid) == 0));
+           ((object = lookup_get(api->host.core, &model_kind_pod, namespace_name, name)) != NULL &&
+            !model_pod_is_mirror(object->body) &&
+            (uid[0] == '\0' || strcmp(model_uid_format(object->uid, text), uid) == 0));
 }

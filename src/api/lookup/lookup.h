@@ -13,7 +13,9 @@ const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
 size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node);
 
 /* ---- objects.c */
-/* Like `core_object`. Also returns false if the names cannot be those of an object. */
+/* Like `core_get`. Also returns NULL if the names cannot be those of an object. */
+const struct store_object *lookup_get(const struct core *core, const struct model_kind_info *kind,
+                                      const char *namespace_name, const char *name);
 bool lookup_object(const struct core *core, const struct model_kind_info *kind,
                    const char *namespace_name, const char *name, struct store_object *ret_object);
 /* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted

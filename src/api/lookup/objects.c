@@ -18,26 +18,36 @@
 #include "shoal/backups.h"
 #include "shoal/quarantine.h"
 
-bool lookup_object(const struct core *core, const struct model_kind_info *kind,
-                   const char *namespace_name, const char *name, struct store_object *ret_object)
+const struct store_object *lookup_get(const struct core *core, const struct model_kind_info *kind,
+                                      const char *namespace_name, const char *name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    return model_key_of(&key, kind, namespace_name, name) &&
-           core_object(core, model_key_format(&key, text), ret_object);
+    return model_key_of(&key, kind, namespace_name, name)
+               ? core_get(core, model_key_format(&key, text))
+               : NULL;
+}
+
+bool lookup_object(const struct core *core, const struct model_kind_info *kind,
+                   const char *namespace_name, const char *name, struct store_object *ret_object)
+{
+    const struct store_object *object = lookup_get(core, kind, namespace_name, name);
+    if (object != NULL)
+        *ret_object = *object;
+    return object != NULL;
 }
 
 json_t *progress_status(struct api *api, const struct store_object *object, enum model_kind kind)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object progress;
     if (!model_key_parse(object->key, &key))
         return json_object();
     model_progress_key(&key, kind, object->uid);
-    if (!core_object(api->host.core, model_key_format(&key, text), &progress))
+    const struct store_object *progress = core_get(api->host.core, model_key_format(&key, text));
+    if (progress == NULL)
         return json_object();
-    json_auto_t *json = present_body(api, &progress);
+    json_auto_t *json = present_body(api, progress);
     json_t *status = json_incref(json_object_get(json, "status"));
     return status != NULL ? status : json_object();
 }
@@ -74,9 +84,8 @@ void present_implied(const struct model_kind_info *kind, json_t *json)
 
 bool namespace_exists(struct api *api, const char *name)
 {
-    struct store_object object;
     return namespace_is_builtin(name) ||
-           (lookup_object(api->host.core, &model_kind_namespace, "", name, &object));
+           (lookup_get(api->host.core, &model_kind_namespace, "", name) != NULL);
 }
 
 bool quarantine_shows_raw(struct api *api, const struct store_object *object)
@@ -124,37 +133,28 @@ bool secret_holds_token(struct api *api, const json_t *claims, const char *token
 {
     const json_t *about = json_object_get(claims, "kubernetes.io");
     const char *name = field_text(about, "secret.name");
-    struct store_object object;
     if (name[0] == '\0')
         return true;
-    return lookup_object(api->host.core, &model_kind_secret, field_text(about, "namespace"), name,
-                         &object) &&
-           (json_int_t)(object.created_wall_ms / 1000) <=
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_secret, field_text(about, "namespace"), name);
+    return object != NULL &&
+           (json_int_t)(object->created_wall_ms / 1000) <=
                field_number(claims, "iat", 0) + WRITE_S_MAX &&
-           stores_token(api, &object, token);
+           stores_token(api, object, token);
 }
 
 void offsite_add_time(struct api *api, const struct store_object *pvc, json_t *status)
 {
-    struct store_object settings;
     struct core_backup backup;
-    if (core_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, &settings) &&
+    if (core_get(api->host.core, MODEL_BACKUP_SETTINGS_KEY) != NULL &&
         core_backup_of_volume(api->host.core, pvc, &backup))
         field_set_time(status, "lastBackupTime", backup.record.data_wall_ms);
 }
 
-static const char *key_of(const char *name, char text[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    struct model_key key;
-    return model_key_set(&key, MODEL_KIND_NAMESPACE, "", name) ? model_key_format(&key, text) : "";
-}
-
 bool namespace_is_terminating(struct api *api, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    return core_object(api->host.core, key_of(name, text), &object) &&
-           model_deletion_of(object.body).marked;
+    const struct store_object *object = lookup_get(api->host.core, &model_kind_namespace, "", name);
+    return object != NULL && model_deletion_of(object->body).marked;
 }
 
 struct class_search {
@@ -163,33 +163,32 @@ struct class_search {
 };
 
 /* If there are several default classes, the lowest applies. */
-static bool note_default(void *context, const struct store_object *object)
+static void note_default(struct class_search *search, const struct store_object *object)
 {
-    struct class_search *search = context;
     if (!model_priority_is_default(object->body))
-        return true;
+        return;
     const struct model_priority priority = model_priority_read(object->body);
     if (search->default_name[0] == '\0' || priority.value < search->priority.value) {
         search->priority = priority;
         (void)snprintf(search->default_name, sizeof(search->default_name), "%s",
                        strrchr(object->key, '/') + 1);
     }
-    return true;
 }
 
 json_t *priorityclasses_pod_fields(struct api *api, const char *name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct class_search search = {.priority = {.preempts = true}};
-    struct store_object object;
+    const struct store_object *object = NULL;
     size_t builtin = model_priority_builtin_find(name);
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         search.priority.value = model_priority_builtins[builtin].value;
-    else if (lookup_object(api->host.core, &model_kind_priorityclass, "", name, &object))
-        search.priority = model_priority_read(object.body);
+    else if ((object = lookup_get(api->host.core, &model_kind_priorityclass, "", name)) != NULL)
+        search.priority = model_priority_read(object->body);
     else
-        core_each_object(api->host.core, model_key_prefix(&model_kind_priorityclass, NULL, prefix),
-                         note_default, &search);
+        CORE_OBJECTS_FOREACH (object, api->host.core,
+                              model_key_prefix(&model_kind_priorityclass, NULL, prefix))
+            note_default(&search, object);
     return json_pack("{s:i, s:s, s:s*}", "priority", (int)search.priority.value, "preemptionPolicy",
                      search.priority.preempts ? "PreemptLowerPriority" : "Never",
                      "priorityClassName",

@@ -17,24 +17,14 @@ uint64_t revision_peer(struct api *api)
     return api->peer;
 }
 
-struct issuer_search {
-    uint64_t revision, node;
-};
-
-static bool find_issuer(void *context, const struct core_member *member)
-{
-    struct issuer_search *search = context;
-    if (change_log_is_issuer(search->revision, peer_of(member)))
-        search->node = member->node;
-    return search->node == 0;
-}
-
 uint64_t revision_issuer(struct api *api, uint64_t revision)
 {
-    struct issuer_search search = {.revision = revision};
-    if (!change_log_is_issuer(revision, revision_peer(api)))
-        core_each_member(api->host.core, find_issuer, &search);
-    return search.node;
+    if (change_log_is_issuer(revision, revision_peer(api)))
+        return 0;
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        if (change_log_is_issuer(revision, peer_of(member)))
+            return member->node;
+    return 0;
 }
 
 uint64_t revision_now(struct api *api)

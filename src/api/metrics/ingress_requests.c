@@ -50,12 +50,6 @@ static void keep_routes_of(const char *namespace_name, json_t *routes)
             (void)json_array_remove(routes, i);
 }
 
-static bool count_serving_node(void *count, const struct core_member *member)
-{
-    *(int *)count += member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    return true;
-}
-
 static void finish(void *state, struct api_request *request)
 {
     const char *namespace_name = request_query(request, "namespace");
@@ -63,7 +57,8 @@ static void finish(void *state, struct api_request *request)
     int nodes_count = 0;
     for (size_t i = 0; is_filtered && i < json_array_size(state); i++)
         keep_routes_of(namespace_name, json_object_get(json_array_get(state, i), "routes"));
-    core_each_member(request->api->host.core, count_serving_node, &nodes_count);
+    CORE_MEMBERS_FOREACH (member, request->api->host.core)
+        nodes_count += member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
     respond_json(
         request, 200,
         json_pack("{s:s, s:i, s:O}", "kind", "RequestsList", "nodes", nodes_count, "items", state));

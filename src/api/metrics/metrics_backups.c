@@ -56,13 +56,6 @@ static const struct backup_family backup_families[] = {
     {"shoal_backup_damaged", "1 if the last check of those backups found damage.", put_damaged},
 };
 
-static bool find_self(void *context, const struct core_member *member)
-{
-    struct backup_series *series = context;
-    series->self = member->node;
-    return !member->self;
-}
-
 static void put_backup(const struct backup_series *series, const struct core_backup *backup)
 {
     struct model_key key;
@@ -78,15 +71,6 @@ static void put_backup(const struct backup_series *series, const struct core_bac
     buf_append_byte(series->out, '\n');
 }
 
-static bool put_volume(void *context, const struct store_object *pvc)
-{
-    const struct backup_series *series = context;
-    struct core_backup backup;
-    if (core_backup_of_volume(series->core, pvc, &backup))
-        put_backup(series, &backup);
-    return true;
-}
-
 void metrics_put_backups(const struct api_host *host, struct buf *out)
 {
     struct backup_series series = {
@@ -95,7 +79,9 @@ void metrics_put_backups(const struct api_host *host, struct buf *out)
     struct core_backup cluster;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const bool is_configured = core_backup_plan(host->core, &plan);
-    core_each_member(host->core, find_self, &series);
+    CORE_MEMBERS_FOREACH (member, host->core)
+        if (member->self)
+            series.self = member->node;
     core_backup_of_cluster(host->core, &cluster);
     for (size_t i = 0; i < sizeof(backup_families) / sizeof(backup_families[0]); i++) {
         const struct backup_family *family = series.family = &backup_families[i];
@@ -104,8 +90,11 @@ void metrics_put_backups(const struct api_host *host, struct buf *out)
         if (!is_configured)
             continue;
         put_backup(&series, &cluster);
-        core_each_object(host->core,
-                         model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                         put_volume, &series);
+        CORE_OBJECTS_FOREACH (pvc, host->core,
+                              model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix)) {
+            struct core_backup backup;
+            if (core_backup_of_volume(host->core, pvc, &backup))
+                put_backup(&series, &backup);
+        }
     }
 }

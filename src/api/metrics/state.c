@@ -48,71 +48,58 @@ static bool is_reporter(const struct scrape *scrape, uint64_t node, const char *
     return core_coordinator(core, key) == scrape->self;
 }
 
-static bool visit_object(void *context, const struct store_object *object)
-{
-    struct scrape *scrape = context;
-    if (!may_continue(scrape))
-        return false;
-    (void)snprintf(scrape->after, sizeof(scrape->after), "%s", object->key);
-    if (!is_reporter(scrape, 0, object->key))
-        return true;
-    state_samples_add(scrape->samples, scrape->kind,
-                      scrape->kind->standalone ? pods_present_unassigned(scrape->api, object)
-                                               : present_object(scrape->api, object, scrape->kind));
-    return true;
-}
-
 static void add_objects(struct scrape *scrape)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
-    memcpy(after, scrape->after, sizeof(after));
-    core_each_object_after(scrape->api->host.core, model_key_prefix(scrape->kind, NULL, prefix),
-                           after, visit_object, scrape);
-}
-
-static bool visit_assignment(void *context, const struct wire_assignment *visited)
-{
-    struct scrape *scrape = context;
-    const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!may_continue(scrape))
-        return false;
-    scrape->assignment = pods_cursor_at(&assignment);
-    (void)snprintf(key, sizeof(key), "%.*s", (int)assignment.workload_key.size_bytes,
-                   (const char *)assignment.workload_key.data);
-    if (is_reporter(scrape, assignment.node, key))
-        state_samples_add(scrape->samples, scrape->kind, pods_present(scrape->api, &assignment));
-    return true;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    CORE_OBJECTS_FOREACH (object, scrape->api->host.core,
+                          model_key_prefix(scrape->kind, NULL, prefix), .after = scrape->after) {
+        if (!may_continue(scrape))
+            break;
+        (void)snprintf(scrape->after, sizeof(scrape->after), "%s", object->key);
+        if (!is_reporter(scrape, 0, object->key))
+            continue;
+        state_samples_add(scrape->samples, scrape->kind,
+                          scrape->kind->standalone
+                              ? pods_present_unassigned(scrape->api, object)
+                              : present_object(scrape->api, object, scrape->kind));
+    }
 }
 
 static void add_assigned_pods(struct scrape *scrape)
 {
     const struct store_assignment_cursor after = scrape->assignment;
-    core_each_assignment_after(scrape->api->host.core, &after, visit_assignment, scrape);
-}
-
-static bool visit_member(void *context, const struct core_member *member)
-{
-    struct scrape *scrape = context;
-    char name[256], id[17];
-    if (member->node <= scrape->after_node || member->status == CORE_MEMBER_LEFT || member->banned)
-        return true;
-    if (!may_continue(scrape))
-        return false;
-    scrape->after_node = member->node;
-    if (!is_reporter(scrape, member->node, nodes_name(scrape->api, member->node, name)))
-        return true;
-    /* After a reinstallation, the name belongs to the new node. */
-    json_auto_t *node = nodes_find(scrape->api, "", name);
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
-    if (strcmp(field_text(node, "metadata.uid"), id) == 0)
-        state_samples_add(scrape->samples, scrape->kind, json_incref(node));
-    return true;
+    STORE_ASSIGNMENTS_FOREACH (visited, core_store(scrape->api->host.core), .after = &after) {
+        const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
+        if (!may_continue(scrape))
+            break;
+        scrape->assignment = pods_cursor_at(&assignment);
+        (void)snprintf(key, sizeof(key), "%.*s", (int)assignment.workload_key.size_bytes,
+                       (const char *)assignment.workload_key.data);
+        if (is_reporter(scrape, assignment.node, key))
+            state_samples_add(scrape->samples, scrape->kind,
+                              pods_present(scrape->api, &assignment));
+    }
 }
 
 static void add_nodes(struct scrape *scrape)
 {
-    core_each_member(scrape->api->host.core, visit_member, scrape);
+    CORE_MEMBERS_FOREACH (member, scrape->api->host.core) {
+        char name[256], id[17];
+        if (member->node <= scrape->after_node || member->status == CORE_MEMBER_LEFT ||
+            member->banned)
+            continue;
+        if (!may_continue(scrape))
+            break;
+        scrape->after_node = member->node;
+        if (!is_reporter(scrape, member->node, nodes_name(scrape->api, member->node, name)))
+            continue;
+        /* After a reinstallation, the name belongs to the new node. */
+        json_auto_t *node = nodes_find(scrape->api, "", name);
+        (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+        if (strcmp(field_text(node, "metadata.uid"), id) == 0)
+            state_samples_add(scrape->samples, scrape->kind, json_incref(node));
+    }
 }
 
 static const struct {

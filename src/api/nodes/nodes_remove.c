@@ -34,45 +34,40 @@ static bool is_running(const struct core_member *member)
 
 /* Finds the member to remove. Its replacement may be running under the same name already, so a
  * member that is down is preferred, even if it is not listed. */
-static bool consider_target(void *context, const struct core_member *member)
+static void consider_target(struct removal_target *target, const struct core_member *member)
 {
-    struct removal_target *target = context;
     char id[17];
     (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
     if (member->banned || (member->status == CORE_MEMBER_LEFT && !member->listed) ||
         (!bytes_equal_string(member->record->name, target->text) && strcmp(id, target->text) != 0))
-        return true;
+        return;
     const int rank = is_running(member) ? 1 : member->listed ? 3 : 2;
     if (rank > target->rank) {
         target->rank = rank;
         target->member = *member;
     }
-    return true;
-}
-
-/* A node that has left, is banned or was forgotten is no Node, but a volume may still wait for it.
- * It can be removed by its ID. */
-static bool consider_pinned(void *context, const struct store_object *pv)
-{
-    struct removal_target *target = context;
-    char id[17];
-    const uint64_t node = model_volume_pinned_node(pv->body, target->former_name);
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, node);
-    if (node == 0 || strcmp(id, target->text) != 0)
-        return true;
-    target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
-    return false;
 }
 
 /* Returns the Node, or NULL if there is no such node. */
 static json_t *find_removal_target(struct api *api, struct removal_target *target)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    core_each_member(api->host.core, consider_target, target);
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        consider_target(target, member);
     if (target->rank > 0)
         return nodes_present(api, &target->member);
-    core_each_object(api->host.core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                     consider_pinned, target);
+    /* A node that has left, is banned or was forgotten is no Node, but a volume may still wait for
+     * it. It can be removed by its ID. */
+    CORE_OBJECTS_FOREACH (pv, api->host.core,
+                          model_key_prefix(&model_kind_persistentvolume, NULL, prefix)) {
+        char id[17];
+        const uint64_t node = model_volume_pinned_node(pv->body, target->former_name);
+        (void)snprintf(id, sizeof(id), "%016" PRIx64, node);
+        if (node == 0 || strcmp(id, target->text) != 0)
+            continue;
+        target->member = (struct core_member){.node = node, .status = CORE_MEMBER_LEFT};
+        break;
+    }
     return target->member.node == 0
                ? NULL
                : json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion", "v1", "kind", "Node",

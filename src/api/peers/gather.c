@@ -105,16 +105,6 @@ static void proceed(struct gather *gather)
         finish(gather);
 }
 
-static bool note_node(void *context, const struct core_member *member)
-{
-    struct gather *gather = context;
-    if (member->self || member->status != CORE_MEMBER_ALIVE)
-        return true;
-    MEM_GROW(gather->nodes, gather->nodes_count, gather->nodes_capacity);
-    gather->nodes[gather->nodes_count++] = member->node;
-    return true;
-}
-
 void gather(struct api_request *request, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state)
 {
@@ -130,7 +120,12 @@ void gather(struct api_request *request, struct peer_target target, json_t *own,
     gather->target = target;
     handler->take(state, own);
     json_decref(own);
-    core_each_member(api->host.core, note_node, gather);
+    CORE_MEMBERS_FOREACH (member, api->host.core) {
+        if (member->self || member->status != CORE_MEMBER_ALIVE)
+            continue;
+        MEM_GROW(gather->nodes, gather->nodes_count, gather->nodes_capacity);
+        gather->nodes[gather->nodes_count++] = member->node;
+    }
     proceed(gather);
 }
 

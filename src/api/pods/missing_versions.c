@@ -61,10 +61,9 @@ static bool is_early(struct api *api, const struct wire_assignment *assignment)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object workload;
     if (!model_workload_key(assignment->workload_key, &key))
         return false;
-    if (!core_object(api->host.core, model_key_format(&key, text), &workload))
+    if (core_get(api->host.core, model_key_format(&key, text)) == NULL)
         return true;
     if (assignment->adopted && assignment->phase > WIRE_POD_PHASE_RUNNING)
         return false; /* It is old, and a restart brings thousands. */

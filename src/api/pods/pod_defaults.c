@@ -41,12 +41,12 @@ static bool wants_token(struct api *api, const char *namespace_name, const json_
 {
     static const char setting[] = "automountServiceAccountToken";
     const char *name = field_text(spec, "serviceAccountName");
-    struct store_object account;
     if (json_is_boolean(json_object_get(spec, setting)))
         return json_is_true(json_object_get(spec, setting));
-    return !lookup_object(api->host.core, &model_kind_serviceaccount, namespace_name,
-                          name[0] != '\0' ? name : "default", &account) ||
-           !bytes_equal_string(slice_member(account.body, setting), "false");
+    const struct store_object *account =
+        lookup_get(api->host.core, &model_kind_serviceaccount, namespace_name,
+                   name[0] != '\0' ? name : "default");
+    return account == NULL || !bytes_equal_string(slice_member(account->body, setting), "false");
 }
 
 /* Returns true if the container mounts something at or below the token's path. */

@@ -670,15 +670,14 @@ struct presented pods_find_presented(struct api *api, const char *namespace_name
 {
     struct pod_listing listing = {.api = api, .takes_text = takes_text};
     struct wire_assignment assignment;
-    struct store_object object;
     const struct lost_pod *lost = lost_pods_find(api, namespace_name, bytes_of_string(name));
     if (lost != NULL)
         return (struct presented){.tree = present_lost(api, lost)};
     if (pods_assignment(api, namespace_name, name, &assignment))
         return early_pods_contain(api, &assignment) ? no_pod : present_one(listing, &assignment);
-    return lookup_object(api->host.core, &model_kind_pod, namespace_name, name, &object)
-               ? present_pending(&listing, &object)
-               : no_pod;
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_pod, namespace_name, name);
+    return object != NULL ? present_pending(&listing, object) : no_pod;
 }
 
 json_t *pods_find(struct api *api, const char *namespace_name, const char *name)

@@ -19,15 +19,13 @@ static enum hint hint_of_metric(struct problem_scan *scan, const struct store_ob
                                 const char *namespace_name)
 {
     struct autoscaled target;
-    struct store_object decision;
     json_auto_t *autoscaler = present_body(scan->api, object);
     if (!autoscaled_find(scan->api, namespace_name, field_at(autoscaler, "spec.scaleTargetRef"),
                          &target))
         return HINT_NONE;
     json_decref(target.scale);
-    json_auto_t *json = autoscaled_decision(scan->api, target.key, &decision)
-                            ? present_body(scan->api, &decision)
-                            : NULL;
+    const struct store_object *decision = autoscaled_decision(scan->api, target.key);
+    json_auto_t *json = decision != NULL ? present_body(scan->api, decision) : NULL;
     const char *cause = field_text(json, "spec.failure.cause");
     const wall_ms_t since_wall_ms =
         (wall_ms_t)field_number(json, "spec.failure.since", (int64_t)object->created_wall_ms);

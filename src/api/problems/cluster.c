@@ -74,9 +74,8 @@ static void add_down_node(struct problem_scan *scan, const struct core_member *m
     scan_add(scan, &finding);
 }
 
-static bool visit_member(void *context, const struct core_member *member)
+static bool visit_member(struct problem_scan *scan, const struct core_member *member)
 {
-    struct problem_scan *scan = context;
     char name[256], label[264];
     if (member->node <= scan->after_node)
         return true;
@@ -106,7 +105,9 @@ void diagnose_membership(struct problem_scan *scan)
 {
     const struct core *core = scan->api->host.core;
     struct core_stats stats;
-    core_each_member(core, visit_member, scan);
+    CORE_MEMBERS_FOREACH (member, core)
+        if (!visit_member(scan, member))
+            break;
     if (scan->is_paused)
         return;
     core_stats(core, &stats);
@@ -177,22 +178,18 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
     }
 }
 
-static bool visit_live_member(void *context, const struct core_member *member)
-{
-    struct problem_scan *scan = context;
-    if (member->status != CORE_MEMBER_ALIVE || member->node <= scan->after_node)
-        return true;
-    if (!scan_may_continue(scan))
-        return false;
-    scan->after_node = member->node;
-    add_conditions(scan, member);
-    return true;
-}
-
 void diagnose_nodes(struct problem_scan *scan)
 {
-    if (scan->namespace_name[0] == '\0')
-        core_each_member(scan->api->host.core, visit_live_member, scan);
+    if (scan->namespace_name[0] != '\0')
+        return;
+    CORE_MEMBERS_FOREACH (member, scan->api->host.core) {
+        if (member->status != CORE_MEMBER_ALIVE || member->node <= scan->after_node)
+            continue;
+        if (!scan_may_continue(scan))
+            break;
+        scan->after_node = member->node;
+        add_conditions(scan, member);
+    }
 }
 
 /* ---- Quarantines */
@@ -239,33 +236,27 @@ void diagnose_quarantines(struct problem_scan *scan)
 
 /* ---- The receivers of alerts */
 
-static bool visit_receiver(void *context, const struct store_object *receiver)
-{
-    struct problem_scan *scan = context;
-    struct alerts_status status;
-    char name[ALERTS_KEY_BYTES], label[ALERTS_KEY_BYTES], message[ALERTS_ERROR_BYTES + 32];
-    if (!scan_may_continue(scan))
-        return false;
-    (void)snprintf(scan->after, sizeof(scan->after), "%s", receiver->key);
-    core_alerts_status(scan->api->host.core, receiver->key, &status);
-    const char *short_name = receiver->key + strlen(ALERTS_RECEIVER_PREFIX);
-    (void)snprintf(name, sizeof(name), "receiver/%s", short_name);
-    (void)snprintf(label, sizeof(label), "alert receiver %s", short_name);
-    (void)snprintf(message, sizeof(message), "alerts are not delivered: %s", status.error);
-    if (status.error[0] != '\0')
-        scan_add(scan, &(struct finding){.type = &receiver_failing,
-                                         .name = name,
-                                         .other = short_name,
-                                         .label = label,
-                                         .message = message});
-    return true;
-}
-
 void diagnose_receivers(struct problem_scan *scan)
 {
-    char after[MODEL_KEY_TEXT_BYTES_MAX];
-    memcpy(after, scan->after, sizeof(after));
-    if (scan->namespace_name[0] == '\0')
-        core_each_object_after(scan->api->host.core, ALERTS_RECEIVER_PREFIX, after, visit_receiver,
-                               scan);
+    if (scan->namespace_name[0] != '\0')
+        return;
+    CORE_OBJECTS_FOREACH (receiver, scan->api->host.core, ALERTS_RECEIVER_PREFIX,
+                          .after = scan->after) {
+        struct alerts_status status;
+        char name[ALERTS_KEY_BYTES], label[ALERTS_KEY_BYTES], message[ALERTS_ERROR_BYTES + 32];
+        if (!scan_may_continue(scan))
+            break;
+        (void)snprintf(scan->after, sizeof(scan->after), "%s", receiver->key);
+        core_alerts_status(scan->api->host.core, receiver->key, &status);
+        const char *short_name = receiver->key + strlen(ALERTS_RECEIVER_PREFIX);
+        (void)snprintf(name, sizeof(name), "receiver/%s", short_name);
+        (void)snprintf(label, sizeof(label), "alert receiver %s", short_name);
+        (void)snprintf(message, sizeof(message), "alerts are not delivered: %s", status.error);
+        if (status.error[0] != '\0')
+            scan_add(scan, &(struct finding){.type = &receiver_failing,
+                                             .name = name,
+                                             .other = short_name,
+                                             .label = label,
+                                             .message = message});
+    }
 }

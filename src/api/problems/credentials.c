@@ -60,37 +60,33 @@ static bool is_own(const struct problem_scan *scan, const char *name, const json
     return false;
 }
 
-static bool visit_credential(void *context, const struct store_object *object)
-{
-    struct problem_scan *scan = context;
-    if (!scan_may_continue(scan))
-        return false;
-    (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
-    json_auto_t *credential = model_stored_parse(object->body.data, object->body.size_bytes);
-    const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
-    const wall_ms_t ends_wall_ms = credentials_expiry(credential);
-    struct finding finding = {.namespace_name = field_text(credential, "namespace"),
-                              .other = object->key + strlen(ACCESS_PREFIX)};
-    /* Each kubeconfig has its own token, so the user's may expire before the credential does. */
-    if (is_own(scan, finding.other, credential) &&
-        needs_renewal(credential, scan->user.ends_wall_ms, now_wall_ms)) {
-        finding.type = &token_expiring;
-        finding.is_public = true;
-        add_expiry(scan, finding, "your token for credential", scan->user.ends_wall_ms);
-    } else if (ends_wall_ms <= now_wall_ms + NOTICE_MS && now_wall_ms <= ends_wall_ms + NOTICE_MS) {
-        finding.type = needs_renewal(credential, ends_wall_ms, now_wall_ms) ? &credential_expiring
-                                                                            : &credential_ending;
-        finding.is_credential = true;
-        add_expiry(scan, finding, "credential", ends_wall_ms);
-    }
-    return true;
-}
-
 void diagnose_credentials(struct problem_scan *scan)
 {
-    char after[MODEL_KEY_TEXT_BYTES_MAX];
-    memcpy(after, scan->after, sizeof(after));
-    core_each_object_after(scan->api->host.core, ACCESS_PREFIX, after, visit_credential, scan);
+    CORE_OBJECTS_FOREACH (object, scan->api->host.core, ACCESS_PREFIX, .after = scan->after) {
+        if (!scan_may_continue(scan))
+            break;
+        (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
+        json_auto_t *credential = model_stored_parse(object->body.data, object->body.size_bytes);
+        const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
+        const wall_ms_t ends_wall_ms = credentials_expiry(credential);
+        struct finding finding = {.namespace_name = field_text(credential, "namespace"),
+                                  .other = object->key + strlen(ACCESS_PREFIX)};
+        /* Each kubeconfig has its own token, so the user's may expire before the credential does.
+         */
+        if (is_own(scan, finding.other, credential) &&
+            needs_renewal(credential, scan->user.ends_wall_ms, now_wall_ms)) {
+            finding.type = &token_expiring;
+            finding.is_public = true;
+            add_expiry(scan, finding, "your token for credential", scan->user.ends_wall_ms);
+        } else if (ends_wall_ms <= now_wall_ms + NOTICE_MS &&
+                   now_wall_ms <= ends_wall_ms + NOTICE_MS) {
+            finding.type = needs_renewal(credential, ends_wall_ms, now_wall_ms)
+                               ? &credential_expiring
+                               : &credential_ending;
+            finding.is_credential = true;
+            add_expiry(scan, finding, "credential", ends_wall_ms);
+        }
+    }
 }
 
 struct cluster_keys {

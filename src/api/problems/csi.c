@@ -19,43 +19,30 @@ static const struct problem_type driver_missing = {"CSIDriverMissing", PROBLEM_S
 static const struct problem_type attachment_stuck = {"AttachmentStuck", PROBLEM_SEVERITY_WARNING,
                                                      HOLD_LONG_S, HINT_CSI_ATTACHMENT};
 
-struct driver_search {
-    struct api *api;
-    char entry[MODEL_DRIVER_CHARS_MAX + 16];
-    bool is_found;
-};
-
-/* A CSINode outlives its node, and may come from a backup. */
-static bool find_driver(void *context, const struct store_object *csinode)
-{
-    struct driver_search *search = context;
-    uint64_t node = 0;
-    search->is_found =
-        model_json_contains(csinode->body, search->entry, 0) &&
-        nodes_count_named(search->api, strrchr(csinode->key, '/') + 1, false, &node) > 0;
-    return !search->is_found;
-}
-
 void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct finding base)
 {
     const char *driver = json_string_value(
         model_claim_awaits_data(pvc) && field_at(pvc, "status.shoal.driver") == NULL
             ? json_object_get(field_at(pvc, "metadata.annotations"), MODEL_ANNOTATION_PROVISIONER)
             : field_at(pvc, "status.shoal.driver"));
-    struct driver_search search = {.api = scan->api};
+    char entry[MODEL_DRIVER_CHARS_MAX + 16];
+    uint64_t node = 0;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t message = BUF_INIT;
     if (driver == NULL || !model_provisioner_is_external(driver))
         return;
-    (void)snprintf(search.entry, sizeof(search.entry), "\"name\":\"%s\"", driver);
-    core_each_object(scan->api->host.core, model_key_prefix(&model_kind_csinode, NULL, prefix),
-                     find_driver, &search);
+    (void)snprintf(entry, sizeof(entry), "\"name\":\"%s\"", driver);
+    /* A CSINode outlives its node, and may come from a backup. */
+    CORE_OBJECTS_FOREACH (csinode, scan->api->host.core,
+                          model_key_prefix(&model_kind_csinode, NULL, prefix))
+        if (model_json_contains(csinode->body, entry, 0) &&
+            nodes_count_named(scan->api, strrchr(csinode->key, '/') + 1, false, &node) > 0)
+            return;
     buf_printf(&message, "its CSI driver %.63s is not registered on any node", driver);
     base.type = &driver_missing;
     base.message = buf_text(&message);
     base.quotes_tenant = true;
-    if (!search.is_found)
-        scan_add(scan, &base);
+    scan_add(scan, &base);
 }
 
 void diagnose_attachment(struct problem_scan *scan, const struct store_object *object,

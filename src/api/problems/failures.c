@@ -40,10 +40,9 @@ static json_t *failures_of(const struct problem_scan *scan, const char *owner_ke
                            const uint8_t uid[static 16])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object record;
-    return core_object(scan->api->host.core, model_failure_key(owner_key, uid, key), &record)
-               ? model_body_parse(record.body)
-               : NULL;
+    const struct store_object *record =
+        core_get(scan->api->host.core, model_failure_key(owner_key, uid, key));
+    return record != NULL ? model_body_parse(record->body) : NULL;
 }
 
 static wall_ms_t failure_time(const json_t *record, const char *name)
@@ -145,22 +144,23 @@ void schedule_find(struct problem_scan *scan, struct finding *finding)
 {
     const struct core *core = scan->api->host.core;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct store_object object;
+    const struct store_object *object = NULL;
     if (!finding->kind->runs_to_completion ||
-        !lookup_object(core, finding->kind, finding->namespace_name, finding->name, &object))
+        (object = lookup_get(core, finding->kind, finding->namespace_name, finding->name)) == NULL)
         return;
     for (int depth = 0; depth < SCHEDULE_DEPTH_MAX; depth++) {
-        if (model_owners_of(object.body, owners) == 0 ||
-            !core_object(core, owners[0].key, &object) ||
-            memcmp(object.uid, owners[0].uid, sizeof(object.uid)) != 0)
+        if (model_owners_of(object->body, owners) == 0 ||
+            (object = core_get(core, owners[0].key)) == NULL ||
+            memcmp(object->uid, owners[0].uid, sizeof(object->uid)) != 0)
             return;
-        const struct scheduled_kind *scheduled = scheduled_kind_of(object.key);
-        json_auto_t *record = scheduled != NULL ? failures_of(scan, object.key, object.uid) : NULL;
+        const struct scheduled_kind *scheduled = scheduled_kind_of(object->key);
+        json_auto_t *record =
+            scheduled != NULL ? failures_of(scan, object->key, object->uid) : NULL;
         if (record != NULL) {
             finding->schedule.reason = scheduled->type.reason;
             finding->schedule.kind = scheduled->kind;
             (void)snprintf(finding->schedule.name, sizeof(finding->schedule.name), "%s",
-                           strrchr(object.key, '/') + 1);
+                           strrchr(object->key, '/') + 1);
             return;
         }
     }

@@ -162,12 +162,12 @@ static json_t *detail_of(json_t *details, const char *message, bool comes_first)
 
 static bool is_composed(const struct problem_scan *scan, const struct finding *finding)
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     if (finding->kind == NULL || finding->kind->is_custom || !is_namespaced(finding) ||
-        !lookup_object(scan->api->host.core, finding->kind, finding->namespace_name, finding->name,
-                       &object))
+        (object = lookup_get(scan->api->host.core, finding->kind, finding->namespace_name,
+                             finding->name)) == NULL)
         return false;
-    const struct bytes labels = slice_member(slice_from_member(object.body, "metadata"), "labels");
+    const struct bytes labels = slice_member(slice_from_member(object->body, "metadata"), "labels");
     return slice_member(labels, MODEL_LABEL_COMPOSE_PROJECT).size_bytes > 0;
 }
 

@@ -62,7 +62,7 @@ enum presence { PRESENCE_FOUND, PRESENCE_MISSING, PRESENCE_UNKNOWN };
 
 static enum presence look_up(const struct core *core, const struct model_kind_info *kind,
                              const char *namespace_name, const char *name,
-                             struct store_object *ret_object)
+                             const struct store_object **ret_object)
 {
     const struct implicit *implicit = api_kind(kind)->implicit;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -71,7 +71,8 @@ static enum presence look_up(const struct core *core, const struct model_kind_in
     if (!model_key_set(&key, kind->kind, namespace_name, name) ||
         (implicit != NULL && strcmp(implicit->name, name) == 0))
         return PRESENCE_UNKNOWN;
-    if (core_object(core, model_key_format(&key, text), ret_object))
+    *ret_object = core_get(core, model_key_format(&key, text));
+    if (*ret_object != NULL)
         return PRESENCE_FOUND;
     return core_is_quarantined(core, text) ? PRESENCE_UNKNOWN : PRESENCE_MISSING;
 }
@@ -114,23 +115,23 @@ static void check_reference(struct config_search *search, const json_t *referenc
                             const char *name_field, const char *key, bool is_variable)
 {
     const char *name = field_text(reference, name_field);
-    struct store_object object;
+    const struct store_object *object = NULL;
     if (name[0] == '\0')
         return;
     const enum presence presence =
         look_up(search->core, search->source->kind, search->namespace_name, name, &object);
     const bool is_found = presence == PRESENCE_FOUND;
     if (!field_true(reference, "optional") && json_object_get(search->result, "missing") == NULL &&
-        (is_found ? key != NULL && lacks_key(search, &object, key) : presence == PRESENCE_MISSING))
+        (is_found ? key != NULL && lacks_key(search, object, key) : presence == PRESENCE_MISSING))
         (void)json_object_set_new(
             search->result, "missing",
             json_pack("{s:s, s:s*}", "name", name, "key", is_found ? key : NULL));
     /* The files of a volume follow the object, but variables keep their values. */
     if (is_found && is_variable &&
-        (int64_t)object.created_wall_ms > field_number(search->result, "newest.created", 0))
+        (int64_t)object->created_wall_ms > field_number(search->result, "newest.created", 0))
         (void)json_object_set_new(
             search->result, "newest",
-            json_pack("{s:s, s:I}", "name", name, "created", (json_int_t)object.created_wall_ms));
+            json_pack("{s:s, s:I}", "name", name, "created", (json_int_t)object->created_wall_ms));
 }
 
 static void check_variables(struct config_search *search, const json_t *containers)
@@ -293,17 +294,17 @@ static void diagnose_config(const struct running_pod *pod, const struct config_s
 static bool is_replaced(const struct running_pod *pod, const struct store_object *pvc)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object binding;
+    const struct store_object *binding = NULL;
     return predates(pod->assignment, pvc->created_wall_ms) &&
            (!model_binding_key(pvc->key, pvc->uid, key) ||
-            !core_object(pod->scan->api->host.core, key, &binding) ||
-            predates(pod->assignment, binding.created_wall_ms));
+            (binding = core_get(pod->scan->api->host.core, key)) == NULL ||
+            predates(pod->assignment, binding->created_wall_ms));
 }
 
 static void diagnose_claim(const struct running_pod *pod, const char *name)
 {
     struct finding finding = pod->base;
-    struct store_object pvc;
+    const struct store_object *pvc = NULL;
     finding.type = &volume_gone;
     finding.other_kind = &model_kind_persistentvolumeclaim;
     finding.other = name;
@@ -313,9 +314,9 @@ static void diagnose_claim(const struct running_pod *pod, const char *name)
         return;
     if (presence == PRESENCE_MISSING) {
         add_need(pod, finding, "is gone, so the pod writes to a deleted volume");
-    } else if (is_replaced(pod, &pvc)) {
+    } else if (is_replaced(pod, pvc)) {
         add_need(pod, finding, "was replaced, but the pod still writes to the old volume");
-    } else if (slice_member(slice_from_member(pvc.body, "metadata"), "deletionTimestamp")
+    } else if (slice_member(slice_from_member(pvc->body, "metadata"), "deletionTimestamp")
                    .size_bytes > 0) {
         finding.type = &volume_deleting;
         add_need(pod, finding, "is being deleted, and is removed as soon as its pods stop");

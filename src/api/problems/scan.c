@@ -82,26 +82,10 @@ bool scan_is_near_outage(const struct problem_scan *scan, wall_ms_t failed_wall_
            failed_wall_ms + JOB_OUTAGE_MS >= scan->down_wall_ms;
 }
 
-static bool visit_object(void *context, const struct store_object *object)
-{
-    struct problem_scan *scan = context;
-    const struct stage *stage = &stages[scan->stage];
-    struct model_key key;
-    if (!scan_may_continue(scan))
-        return false;
-    (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
-    if (model_key_parse(object->key, &key))
-        stage->diagnose(scan, object,
-                        (struct finding){.kind = stage->kind,
-                                         .namespace_name = key.namespace_name,
-                                         .name = key.name});
-    return true;
-}
-
 static void run_stage(struct problem_scan *scan, const struct stage *stage)
 {
     const struct core *core = scan->api->host.core;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!stage->works_without_objects &&
         (core_is_in_safe_mode(core) || !core_has_synchronized(core)))
         return;
@@ -109,10 +93,19 @@ static void run_stage(struct problem_scan *scan, const struct stage *stage)
         stage->run(scan);
         return;
     }
-    memcpy(after, scan->after, sizeof(after));
     (void)model_key_prefix(stage->kind,
                            scan->namespace_name[0] != '\0' ? scan->namespace_name : NULL, prefix);
-    core_each_object_after(core, prefix, after, visit_object, scan);
+    CORE_OBJECTS_FOREACH (object, core, prefix, .after = scan->after) {
+        struct model_key key;
+        if (!scan_may_continue(scan))
+            break;
+        (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
+        if (model_key_parse(object->key, &key))
+            stage->diagnose(scan, object,
+                            (struct finding){.kind = stage->kind,
+                                             .namespace_name = key.namespace_name,
+                                             .name = key.name});
+    }
 }
 
 const struct problem_list *problem_scan_continue(struct problem_scan *scan)

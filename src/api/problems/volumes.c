@@ -161,36 +161,30 @@ static void diagnose_copies(struct problem_scan *scan, const struct store_object
 
 /* ---- Restores */
 
-struct restore_search {
-    const char *uid;
-    struct model_key key; /* Its name is "" until the PVC is found. */
-};
-
-static bool find_restored(void *context, const struct store_object *object)
+static bool find_restored(const struct core *core, const char *prefix, const char *uid,
+                          struct model_key *ret_key)
 {
-    struct restore_search *search = context;
-    char uid[MODEL_UID_TEXT_BYTES];
-    return strcmp(model_uid_format(object->uid, uid), search->uid) != 0 ||
-           !model_key_parse(object->key, &search->key);
+    char text[MODEL_UID_TEXT_BYTES];
+    CORE_OBJECTS_FOREACH (pvc, core, prefix)
+        if (strcmp(model_uid_format(pvc->uid, text), uid) == 0)
+            return model_key_parse(pvc->key, ret_key);
+    return false;
 }
 
 /* Returns true if the PVC is receiving the data of a restore, for itself or for another PVC. */
 static bool diagnose_restore(struct problem_scan *scan, const json_t *pvc, struct finding finding)
 {
     const json_t *labels = field_at(pvc, "metadata.labels");
-    struct restore_search search = {.uid =
-                                        json_text(json_object_get(labels, MODEL_LABEL_RESTORE_OF))};
+    const char *uid = json_string_value(json_object_get(labels, MODEL_LABEL_RESTORE_OF));
+    struct model_key key;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], age[TIMESTAMP_TEXT_BYTES_MAX];
     buf_auto_t message = BUF_INIT;
-    if (json_object_get(labels, MODEL_LABEL_RESTORE_OF) != NULL)
-        core_each_object(scan->api->host.core,
-                         model_key_prefix(finding.kind, finding.namespace_name, prefix),
-                         find_restored, &search);
-    if (search.key.name[0] != '\0') {
-        (void)snprintf(prefix, sizeof(prefix), "pvc/%s in %s", search.key.name,
-                       finding.namespace_name);
+    if (uid != NULL &&
+        find_restored(scan->api->host.core,
+                      model_key_prefix(finding.kind, finding.namespace_name, prefix), uid, &key)) {
+        (void)snprintf(prefix, sizeof(prefix), "pvc/%s in %s", key.name, finding.namespace_name);
         finding.other = finding.name;
-        finding.name = search.key.name;
+        finding.name = key.name;
         finding.label = prefix;
     } else if (json_object_get(field_at(pvc, "metadata.annotations"), MODEL_ANNOTATION_ADOPTING) !=
                    NULL &&

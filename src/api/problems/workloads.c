@@ -116,41 +116,38 @@ static void diagnose_update(struct problem_scan *scan, const struct wire_assignm
         scan_add(scan, &finding);
 }
 
-static bool visit_assignment(void *context, const struct wire_assignment *visited)
-{
-    struct problem_scan *scan = context;
-    const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
-    struct model_key key;
-    if (!scan_may_continue(scan))
-        return false;
-    scan->assignment = pods_cursor_at(&assignment);
-    if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-        !model_workload_key(assignment.workload_key, &key) ||
-        (scan->namespace_name[0] != '\0' && strcmp(scan->namespace_name, key.namespace_name) != 0))
-        return true;
-    struct finding base = {
-        .kind = model_kind_info(key.kind), .namespace_name = key.namespace_name, .name = key.name};
-    const char *crashes_key = diagnose_crashes(scan, &assignment, base);
-    if (!is_healthy(&assignment)) {
-        base.down_node = node_is_down(scan->api, assignment.node) ? assignment.node : 0;
-        struct finding finding = base;
-        finding.cause = crashes_key;
-        schedule_find(scan, &finding);
-        /* A failed pod outlives its Job, and the schedule knows whether that still matters. */
-        if (finding.schedule.kind == NULL || assignment.state != WIRE_ASSIGNMENT_STATE_FAILED)
-            add_pod(scan, pods_present(scan->api, &assignment), finding);
-    } else {
-        diagnose_update(scan, &assignment, base);
-    }
-    if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && base.down_node == 0)
-        diagnose_needs(scan, &assignment, base);
-    return true;
-}
-
 void diagnose_assignments(struct problem_scan *scan)
 {
     const struct store_assignment_cursor after = scan->assignment;
-    core_each_assignment_after(scan->api->host.core, &after, visit_assignment, scan);
+    STORE_ASSIGNMENTS_FOREACH (visited, core_store(scan->api->host.core), .after = &after) {
+        const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
+        struct model_key key;
+        if (!scan_may_continue(scan))
+            break;
+        scan->assignment = pods_cursor_at(&assignment);
+        if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+            !model_workload_key(assignment.workload_key, &key) ||
+            (scan->namespace_name[0] != '\0' &&
+             strcmp(scan->namespace_name, key.namespace_name) != 0))
+            continue;
+        struct finding base = {.kind = model_kind_info(key.kind),
+                               .namespace_name = key.namespace_name,
+                               .name = key.name};
+        const char *crashes_key = diagnose_crashes(scan, &assignment, base);
+        if (!is_healthy(&assignment)) {
+            base.down_node = node_is_down(scan->api, assignment.node) ? assignment.node : 0;
+            struct finding finding = base;
+            finding.cause = crashes_key;
+            schedule_find(scan, &finding);
+            /* A failed pod outlives its Job, and the schedule knows whether that still matters. */
+            if (finding.schedule.kind == NULL || assignment.state != WIRE_ASSIGNMENT_STATE_FAILED)
+                add_pod(scan, pods_present(scan->api, &assignment), finding);
+        } else {
+            diagnose_update(scan, &assignment, base);
+        }
+        if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && base.down_node == 0)
+            diagnose_needs(scan, &assignment, base);
+    }
 }
 
 /* There may be thousands of Jobs or Pods that wait. Rendering each would dominate the scan. */

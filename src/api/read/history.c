@@ -39,17 +39,17 @@ void history_handle(struct api_request *request, const struct resource_path *pat
     const struct core *core = api->host.core;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object object;
+    const struct store_object *object = NULL;
     struct history history = {.api = api, .kind = path->kind};
     if (!path->kind->writable ||
         !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name) ||
-        !core_object(core, model_key_format(&key, text), &object)) {
+        (object = core_get(core, model_key_format(&key, text))) == NULL) {
         respond_not_found(request, path->kind, path->name);
         return;
     }
     history.items = json_array();
-    (void)add_version(&history, &object, "Current");
+    (void)add_version(&history, object, "Current");
     core_each_version(core, text, add_earlier, &history);
     respond_json(request, 200,
                  json_pack("{s:s, s:s, s:o}", "kind", "VersionList", "node", api->host.node_name,

@@ -36,20 +36,21 @@ static void respond_placement(struct api_request *request, const uint8_t uid[sta
 void why_handle(struct api_request *request, const struct resource_path *path)
 {
     struct api *api = request->api;
-    struct store_object object;
+    const struct store_object *object = NULL;
     struct model_mirror mirror;
     struct wire_assignment assignment;
     if (path->kind->standalone &&
         pods_assignment(api, path->namespace_name, path->name, &assignment))
         respond_placement(request, assignment.slot.workload_uid, assignment.slot.workload_uid,
                           &assignment);
-    else if (!lookup_object(api->host.core, path->kind, path->namespace_name, path->name, &object))
+    else if ((object = lookup_get(api->host.core, path->kind, path->namespace_name, path->name)) ==
+             NULL)
         respond_not_found(request, path->kind, path->name);
-    else if (path->kind->standalone && model_pod_mirror_read(object.body, &mirror))
+    else if (path->kind->standalone && model_pod_mirror_read(object->body, &mirror))
         respond_placement(request,
-                          core_pod_is_pending(api->host.core, object.uid) ? object.uid
-                                                                          : mirror.workload_uid,
+                          core_pod_is_pending(api->host.core, object->uid) ? object->uid
+                                                                           : mirror.workload_uid,
                           mirror.workload_uid, NULL);
     else
-        respond_placement(request, object.uid, object.uid, NULL);
+        respond_placement(request, object->uid, object->uid, NULL);
 }

@@ -18,7 +18,6 @@
 #include "model/encoding/json_writer.h"
 #include "model/object/implied.h"
 #include "model/object/owner.h"
-#include "model/object/scale_decision.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
 #include "model/validation/status.h"
@@ -167,22 +166,22 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
                             json_t *item)
 {
     struct api *api = request->api;
-    struct store_object object;
+    const struct store_object *object = NULL;
     if (!json_is_object(item) || !wants_diagnostics(request) ||
-        !lookup_object(api->host.core, kind, field_text(item, "metadata.namespace"),
-                       field_text(item, "metadata.name"), &object) ||
-        quarantine_shows_raw(api, &object))
+        (object = lookup_get(api->host.core, kind, field_text(item, "metadata.namespace"),
+                             field_text(item, "metadata.name"))) == NULL ||
+        quarantine_shows_raw(api, object))
         return item;
-    json_auto_t *lost = lost_writes(api, object.key);
+    json_auto_t *lost = lost_writes(api, object->key);
     if (json_array_size(lost) > 0 || api_kind(kind)->diagnose != NULL) {
         json_auto_t *shared = item;
         item = json_deep_copy(shared);
     }
     if (json_array_size(lost) > 0)
         (void)json_object_set_new(item, "shoal", json_pack("{s:O}", "conflictsLost", lost));
-    core_enter(api->host.core, object.key);
+    core_enter(api->host.core, object->key);
     if (api_kind(kind)->diagnose != NULL)
-        api_kind(kind)->diagnose(api, &object, item);
+        api_kind(kind)->diagnose(api, object, item);
     core_leave(api->host.core);
     return item;
 }
@@ -297,8 +296,7 @@ static void put_inputs(struct api *api, const struct store_object *object,
     uint64_t stamps[4] = {rendered_stamp(api, object), core_revision(core, object)};
     if (model_status_key_of(object->key, object->uid, key))
         stamps[2] = rendered_stamp(api, core_get(core, key));
-    if (model_decision_key(object->key, key))
-        stamps[3] = rendered_stamp(api, core_get(core, key));
+    stamps[3] = rendered_stamp(api, autoscaled_decision(api, object->key));
     RENDERED_INPUT(inputs, stamps);
     if (kind->custom != NULL) {
         const struct definition *definition = (const struct definition *)kind->custom->definition;

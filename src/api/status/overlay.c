@@ -19,8 +19,7 @@ const char *status_key(const json_t *object, char text[static MODEL_KEY_TEXT_BYT
 bool status_is_stored(struct api *api, const char *namespace_name, const char *uid)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object stored;
-    return core_object(api->host.core, model_status_key(namespace_name, uid, key), &stored);
+    return core_get(api->host.core, model_status_key(namespace_name, uid, key)) != NULL;
 }
 
 uint64_t status_revision_of(const json_t *object)
@@ -31,12 +30,12 @@ uint64_t status_revision_of(const json_t *object)
 json_t *status_read_stored(struct api *api, const json_t *object, uint64_t *ret_changed_ms)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object stored;
-    if (!core_object(api->host.core, status_key(object, key), &stored))
+    const struct store_object *stored = core_get(api->host.core, status_key(object, key));
+    if (stored == NULL)
         return NULL;
-    json_t *body = present_body(api, &stored);
+    json_t *body = present_body(api, stored);
     uint64_t after_ms = (uint64_t)field_number(body, "after", 0) + 1;
-    uint64_t written_ms = stored.version.hlc >> REVISION_MS_SHIFT;
+    uint64_t written_ms = stored->version.hlc >> REVISION_MS_SHIFT;
     *ret_changed_ms = written_ms > after_ms ? written_ms : after_ms;
     return body;
 }

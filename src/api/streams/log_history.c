@@ -124,21 +124,17 @@ static void take(void *state, const json_t *page)
         (void)json_array_append_new(json_object_get(state, "pages"), json_deep_copy(page));
 }
 
-static bool note_unavailable(void *context, const struct core_member *member)
-{
-    char node[NODE_TEXT_BYTES];
-    const struct bytes name = member->record->name;
-    if (member->status != CORE_MEMBER_LEFT && !member->banned &&
-        field_find(json_object_get(context, "pages"), "node", format_node(member->node, node)) ==
-            NULL)
-        (void)json_array_append_new(json_object_get(context, "unavailable"),
-                                    json_stringn((const char *)name.data, name.size_bytes));
-    return true;
-}
-
 static void finish(void *state, struct api_request *request)
 {
-    core_each_member(request->api->host.core, note_unavailable, state);
+    CORE_MEMBERS_FOREACH (member, request->api->host.core) {
+        char node[NODE_TEXT_BYTES];
+        const struct bytes name = member->record->name;
+        if (member->status != CORE_MEMBER_LEFT && !member->banned &&
+            field_find(json_object_get(state, "pages"), "node", format_node(member->node, node)) ==
+                NULL)
+            (void)json_array_append_new(json_object_get(state, "unavailable"),
+                                        json_stringn((const char *)name.data, name.size_bytes));
+    }
     respond_json(request, 200, json_incref(state));
 }
 

@@ -16,13 +16,14 @@
 struct log_scope log_scope_of(struct api *api, const char *namespace_name)
 {
     struct log_scope scope = {.id = ""};
-    struct store_object object;
+    const struct store_object *object = NULL;
     /* A built-in namespace lasts as long as the cluster, whether or not it is stored. */
     if (namespace_is_builtin(namespace_name)) {
         (void)snprintf(scope.id, sizeof(scope.id), "%s", api->host.cluster_id);
-    } else if (lookup_object(api->host.core, &model_kind_namespace, "", namespace_name, &object)) {
-        (void)model_uid_format(object.uid, scope.id);
-        scope.created_wall_ms = object.created_wall_ms;
+    } else if ((object = lookup_get(api->host.core, &model_kind_namespace, "", namespace_name)) !=
+               NULL) {
+        (void)model_uid_format(object->uid, scope.id);
+        scope.created_wall_ms = object->created_wall_ms;
     }
     return scope;
 }
@@ -42,13 +43,13 @@ static json_t *owners_of(struct api *api, const uint8_t pod_uid[static 16])
     const struct wire_assignment *assignment = core_assignment_of_pod(api->host.core, pod_uid);
     json_t *keys = json_array();
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct store_object workload;
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (assignment == NULL || !model_workload_key(assignment->workload_key, &key))
         return keys;
     (void)json_array_append_new(keys, json_string(model_key_format(&key, text)));
-    if (core_object(api->host.core, text, &workload) && model_owners_of(workload.body, owners) > 0)
+    const struct store_object *workload = core_get(api->host.core, text);
+    if (workload != NULL && model_owners_of(workload->body, owners) > 0)
         (void)json_array_append_new(keys, json_string(owners[0].key));
     return keys;
 }

@@ -66,11 +66,11 @@ static json_t *last_object(struct api *api, const struct resource_path *path, st
         return NULL;
     memo_auto_t memo = {.pool = NULL};
     struct store_object view = {.memo = &memo,
-                               .key = model_key_format(&key, text),
-                               .version = object.version,
-                               .generation = object.generation,
-                               .created_wall_ms = object.created_wall_ms,
-                               .body = object.body};
+                                .key = model_key_format(&key, text),
+                                .version = object.version,
+                                .generation = object.generation,
+                                .created_wall_ms = object.created_wall_ms,
+                                .body = object.body};
     memcpy(view.uid, object.uid, sizeof(view.uid));
     return path->kind->standalone ? pods_present_object(api, &view)
                                   : present_object(api, &view, path->kind);
@@ -194,12 +194,12 @@ static json_t *find_namesake(const struct rendering *rendering, uint64_t uid_has
 {
     struct namesake_search search = {rendering, uid_hash, NULL};
     const struct core *core = rendering->api->host.core;
-    struct store_object object;
+    const struct store_object *object = NULL;
     core_each_assignment_by_name(core, rendering->path.namespace_name, rendering->path.name,
                                  match_namesake, &search);
-    if (search.pod != NULL || !core_object(core, rendering->report->key, &object))
+    if (search.pod != NULL || (object = core_get(core, rendering->report->key)) == NULL)
         return search.pod;
-    json_auto_t *stored = pods_present_object(rendering->api, &object);
+    json_auto_t *stored = pods_present_object(rendering->api, object);
     return uid_hash == 0 || render_uid_hash(stored) == uid_hash ? json_incref(stored) : NULL;
 }
 
@@ -277,9 +277,8 @@ static void render_key(struct api *api, const struct change_report *report,
     const struct logged_object *known = known_of(&rendering);
     bool existed = known != NULL ? known->exists : report->existed;
     json_auto_t *item = unshare(object_find(api, &rendering.path));
-    struct store_object stored;
     if (report->kind->standalone && known == NULL && item == NULL && !report->vanished &&
-        !core_object(api->host.core, report->key, &stored))
+        core_get(api->host.core, report->key) == NULL)
         return; /* The mirror of a hidden pod was deleted. */
     if (!existed && !report->existed && report->vanished && item == NULL) {
         append_last_state(&rendering, CHANGE_ADDED); /* It was created and deleted. */

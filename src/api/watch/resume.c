@@ -57,15 +57,6 @@ static const struct change *find_change(const struct watch *watch, uint64_t revi
     return found;
 }
 
-static bool note_return(void *context, const struct core_member *member)
-{
-    boot_ms_t *latest_boot_ms = context;
-    if (!member->self && member->status == CORE_MEMBER_ALIVE &&
-        member->since_boot_ms > *latest_boot_ms)
-        *latest_boot_ms = member->since_boot_ms;
-    return true;
-}
-
 /* Returns true if another node may have seen the change far earlier or later than this one. Clients
  * with the same user and program look alike, so the client may still have come from that node. */
 static bool may_be_reordered(const struct watch *watch, const struct change *change)
@@ -73,10 +64,11 @@ static bool may_be_reordered(const struct watch *watch, const struct change *cha
     const struct api *api = watch->request->api;
     const struct instant now = api_now(api);
     const wall_ms_t arrived_wall_ms = now.wall_ms - (now.boot_ms - change->boot_ms);
-    boot_ms_t returned_boot_ms = 0;
-    core_each_member(api->host.core, note_return, &returned_boot_ms);
-    return returned_boot_ms > change->boot_ms ||
-           (change->writer == 0 && (change->revision >> 16) + ARRIVAL_MS_MAX < arrived_wall_ms);
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        if (!member->self && member->status == CORE_MEMBER_ALIVE &&
+            member->since_boot_ms > change->boot_ms)
+            return true;
+    return change->writer == 0 && (change->revision >> 16) + ARRIVAL_MS_MAX < arrived_wall_ms;
 }
 
 static bool resume_after_change(struct watch *watch, uint64_t revision)

@@ -30,7 +30,7 @@ test('api/audit',
   suite: 'unit', timeout: 120)
 test('api/event_pacing',
   executable('test_api_event_pacing', 'test_event_pacing.c', dependencies: api_test_dep,
-    link_args: '-Wl,--wrap=core_each_member,--wrap=exchange_run',
+    link_args: '-Wl,--wrap=core_next_member,--wrap=exchange_run',
     include_directories: include_directories('../../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['memory', 'shares', 'tenants']
   test('api/' + name,

@@ -14,20 +14,16 @@ static size_t members_count;
 static uint64_t self, version;
 static exchange_done pending_done;
 
-__typeof__(core_each_member) __wrap_core_each_member;
+__typeof__(core_next_member) __wrap_core_next_member;
 __typeof__(exchange_run) __wrap_exchange_run, __real_exchange_run;
 
-void __wrap_core_each_member(const struct core *core,
-                             bool (*each)(void *context, const struct core_member *member),
-                             void *context)
+const struct core_member *__wrap_core_next_member(struct core_members_walk *walk)
 {
-    const struct wire_member record = {.generation = 0};
-    (void)core;
-    for (uint64_t node = 1; node <= members_count; node++)
-        (void)each(context, &(struct core_member){.node = node,
-                                                  .self = node == self,
-                                                  .status = CORE_MEMBER_ALIVE,
-                                                  .record = &record});
+    static const struct wire_member record = {.generation = 0};
+    const uint64_t node = ++walk->index;
+    walk->member = (struct core_member){
+        .node = node, .self = node == self, .status = CORE_MEMBER_ALIVE, .record = &record};
+    return node <= members_count ? &walk->member : NULL;
 }
 
 static void ignore(void *user, const struct exchange_result *result)
