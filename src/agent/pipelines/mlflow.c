@@ -10,7 +10,7 @@
 #include "http/client.h"
 #include "jobs.h"
 #include "mlflow_worker.h"
-#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/key_namespace.h"
 #include "model/object/owner.h"
 #include "model/pipeline/mlflow.h"
@@ -23,7 +23,8 @@ struct mlflow_export {
     struct agent *agent;
     char run_key[MODEL_KEY_TEXT_BYTES_MAX], progress_key[MODEL_KEY_TEXT_BYTES_MAX];
     char uid[MODEL_UID_TEXT_BYTES];
-    json_t *run, *status;
+    const struct kube_pipeline_run *run; /* These two are copies, because a job reads them. */
+    const struct kube_pipeline_run_status *status;
     char base[HTTP_TARGET_BYTES_MAX]; /* "http://mlflow.ml.svc:5000" */
     struct http_url lookup; /* `base`, with the address of a Service in place of its name. */
     struct address server;  /* Resolved and checked once, then used for all requests. */
@@ -57,8 +58,8 @@ static void run(void *context)
 
 static void export_free(struct mlflow_export *task)
 {
-    json_decref(task->run);
-    json_decref(task->status);
+    kube_free(task->run);
+    kube_free(task->status);
     buf_fini(&task->headers);
     mem_free(task);
 }
@@ -68,12 +69,14 @@ static void record_outcome(const struct mlflow_export *task)
 {
     struct agent *agent = task->agent;
     const struct error *error = &task->error;
-    struct error ignored = ERROR_INIT;
-    json_auto_t *progress = configs_object(agent, task->progress_key, &ignored);
-    json_t *status = json_object_get(progress, "status");
+    const struct kube_pipeline_run_progress *stored =
+        KUBE_OF(pipeline_run_progress, core_get(agent->core, task->progress_key));
     bool sent = error->code == ERROR_NONE;
-    if (status != NULL) {
-        model_mlflow_note(status, sent ? task->run_id : NULL, error->message, agent_now().wall_ms);
+    if (stored->status->is_set) {
+        json_auto_t *progress = slice_parse(stored->json);
+        (void)json_object_set_new(progress, "status",
+                                  model_mlflow_note(stored->status, sent ? task->run_id : NULL,
+                                                    error->message, agent_now().wall_ms));
         MEM_AUTO char *text = json_dumps(progress, JSON_COMPACT | JSON_SORT_KEYS);
         const struct core_request request = {.verb = CORE_APPLY,
                                              .key = task->progress_key,
@@ -82,8 +85,7 @@ static void record_outcome(const struct mlflow_export *task)
         host_submit(agent, &request, NULL, NULL);
     }
     if (!sent)
-        agent_warn("cannot export %s to MLflow: %s", field_text(task->run, "metadata.name"),
-                   error->message);
+        agent_warn("cannot export %s to MLflow: %s", task->run->metadata->name, error->message);
 }
 
 static void finish(void *context)
@@ -121,22 +123,22 @@ static void on_resolved(void *context)
 /* Builds the Authorization header from a Secret with a token, or with a username and password. */
 static int read_secret(struct mlflow_export *task, const char *namespace_name, struct error *error)
 {
-    const char *name = field_text(task->run, "spec.mlflow.secretName");
+    const char *name = task->run->spec->mlflow->secret_name;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t plain = BUF_INIT;
     if (name[0] == '\0')
         return 0;
     (void)snprintf(key, sizeof(key), "secrets/%s/%s", namespace_name, name);
-    json_auto_t *secret = configs_object(task->agent, key, error);
-    if (secret == NULL)
+    json_auto_t *opened = configs_object(task->agent, key, error);
+    if (opened == NULL)
         return -1;
-    const json_t *data = json_object_get(secret, "data");
-    const char *token = field_text(data, "token");
-    base64_decode(token[0] != '\0' ? token : field_text(data, "username"), &plain);
+    KUBE_LOCAL_TREE(secret, secret, opened);
+    const char *token = model_pairs_text(&secret->data, "token");
+    base64_decode(token[0] != '\0' ? token : model_pairs_text(&secret->data, "username"), &plain);
     if (token[0] == '\0') {
         buf_auto_t both = BUF_INIT;
         buf_append_text(&plain, ":");
-        base64_decode(field_text(data, "password"), &plain);
+        base64_decode(model_pairs_text(&secret->data, "password"), &plain);
         base64_encode((struct bytes){plain.data, plain.size_bytes}, &both);
         buf_printf(&task->headers, "Authorization: Basic %s\r\n", buf_text(&both));
     } else {
@@ -150,7 +152,7 @@ static int read_secret(struct mlflow_export *task, const char *namespace_name, s
  * the name, because MLflow checks the Host header and a certificate must match it. */
 static int read_uri(struct mlflow_export *task, struct error *error)
 {
-    const char *uri = field_text(task->run, "spec.mlflow.uri");
+    const char *uri = task->run->spec->mlflow->uri;
     size_t uri_bytes = strlen(uri);
     char address[ADDRESS_TEXT_BYTES_MAX];
     while (uri_bytes > 0 && uri[uri_bytes - 1] == '/')
@@ -178,23 +180,21 @@ static bool may_export(const struct mlflow_export *task)
 
 void mlflow_send(struct agent *agent, const char *run_key)
 {
-    struct store_object object;
+    const struct store_object *object = core_get(agent->core, run_key);
     struct model_key key;
-    struct error ignored = ERROR_INIT;
-    char progress_key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!core_object(agent->core, run_key, &object) || !model_key_parse(run_key, &key))
+    if (object == NULL || !model_key_parse(run_key, &key))
         return;
     struct mlflow_export *task = MEM_NEW(struct mlflow_export);
     *task = (struct mlflow_export){.agent = agent, .headers = BUF_INIT, .error = ERROR_INIT};
-    (void)model_uid_format(object.uid, task->uid);
+    (void)model_uid_format(object->uid, task->uid);
     (void)model_key_format(&key, task->run_key);
-    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, object.uid);
-    (void)model_key_format(&key, progress_key);
-    memcpy(task->progress_key, progress_key, sizeof(progress_key));
-    task->run = configs_object(agent, run_key, &ignored);
-    json_auto_t *progress = configs_object(agent, progress_key, &ignored);
-    task->status = json_incref(json_object_get(progress, "status"));
-    if (agent->closing || !may_export(task) || task->status == NULL) {
+    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, object->uid);
+    (void)model_key_format(&key, task->progress_key);
+    const struct store_object *progress = core_get(agent->core, task->progress_key);
+    task->run = KUBE_DECODE(pipeline_run, object->body);
+    task->status =
+        KUBE_DECODE(pipeline_run_status, KUBE_OF(pipeline_run_progress, progress)->status->json);
+    if (agent->closing || !may_export(task) || !task->run->is_set || !task->status->is_set) {
         export_free(task);
         return;
     }

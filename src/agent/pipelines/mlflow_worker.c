@@ -117,8 +117,10 @@ static bool find_run(struct mlflow_client *task, const char *experiment, struct 
 static int export_run(struct worker_task *worker, struct error *error)
 {
     struct mlflow_client *task = worker->state;
-    task->order.run = json_loads(worker_take_string(&worker->request), JSON_ALLOW_NUL, NULL);
-    task->order.status = json_loads(worker_take_string(&worker->request), JSON_ALLOW_NUL, NULL);
+    task->order.run =
+        KUBE_DECODE(pipeline_run, bytes_of_string(worker_take_string(&worker->request)));
+    task->order.status =
+        KUBE_DECODE(pipeline_run_status, bytes_of_string(worker_take_string(&worker->request)));
     char experiment[MLFLOW_ID_BYTES_MAX];
     json_t *batch = NULL;
     if (!find_experiment(task, experiment, error) || !find_run(task, experiment, error)) {
@@ -163,8 +165,10 @@ WORKER_REGISTER(mlflow_worker)
 int mlflow_worker_export(const struct mlflow_order *order, const atomic_bool *cancelled,
                          char ret_run_id[static MLFLOW_ID_BYTES_MAX], struct error *error)
 {
-    MEM_AUTO char *run_text = json_dumps(order->run, JSON_COMPACT);
-    MEM_AUTO char *status_text = json_dumps(order->status, JSON_COMPACT);
+    MEM_AUTO char *run_text =
+        mem_strndup((const char *)order->run->json.data, order->run->json.size_bytes);
+    MEM_AUTO char *status_text =
+        mem_strndup((const char *)order->status->json.data, order->status->json.size_bytes);
     const char *strings[] = {order->base, order->headers, order->uid, run_text, status_text};
     buf_auto_t request = BUF_INIT;
     struct worker_process process;

@@ -2,18 +2,19 @@
 #ifndef SHOAL_AGENT_PIPELINES_MLFLOW_WORKER_H
 #define SHOAL_AGENT_PIPELINES_MLFLOW_WORKER_H
 
-#include <jansson.h>
 #include <stdatomic.h>
 
 #include "base/address.h"
 #include "base/error.h"
+#include "model/kube/shoal.h"
 
 #define MLFLOW_ID_BYTES_MAX 64
 
 struct mlflow_order {
     struct address server;
     const char *base, *headers, *uid;
-    const json_t *run, *status;
+    const struct kube_pipeline_run *run;
+    const struct kube_pipeline_run_status *status;
 };
 
 /* Exports a run. Blocks. */

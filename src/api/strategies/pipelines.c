@@ -50,7 +50,8 @@ static void put_owner(json_t *json, json_t *owners)
 static bool fill(struct api_request *request, const json_t *source, json_t *json)
 {
     struct error error = ERROR_INIT;
-    if (model_pipeline_fill(source, json, &error) == 0)
+    KUBE_LOCAL_TREE(pipeline, pipeline, source);
+    if (model_pipeline_fill(pipeline, json, &error) == 0)
         return true;
     respond_failure(request, 422, "Invalid", NULL, "spec.parameters: %s", error.message);
     return false;

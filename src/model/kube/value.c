@@ -110,6 +110,14 @@ const char *model_pairs_text(const struct model_pairs *pairs, const char *key)
     return value != NULL ? value : "";
 }
 
+json_t *model_pairs_json(const struct model_pairs *pairs)
+{
+    json_t *object = json_object();
+    KUBE_FOREACH (pair, *pairs)
+        (void)json_object_set_new(object, pair.key, json_string(pair.value));
+    return object;
+}
+
 bool model_strings_contain(const struct model_strings *strings, const char *text)
 {
     KUBE_FOREACH (item, *strings)

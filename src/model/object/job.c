@@ -10,6 +10,19 @@ bool model_job_is_external(const json_t *spec)
     return name[0] != '\0' && strcmp(name, "kubernetes.io/job-controller") != 0;
 }
 
+static bool job_condition_holds(const struct kube_job_status *status, const char *type)
+{
+    const struct kube_job_condition *condition = KUBE_FIND(status->conditions, type, type);
+    return condition != NULL && strcmp(condition->status, "True") == 0;
+}
+
+const char *model_job_result(const struct kube_job_status *status)
+{
+    return job_condition_holds(status, "Complete") ? "Complete"
+           : job_condition_holds(status, "Failed") ? "Failed"
+                                                   : NULL;
+}
+
 /* Advances `*at` past a number. Returns -1 if there is none, or if it is not below `end`. */
 static int64_t read_job_index(const char **at, int64_t end)
 {

@@ -91,15 +91,14 @@ bool model_grid_fits(const json_t *template)
     return substitute(copy, true, 0);
 }
 
-json_t *model_grid_results(const json_t *grid, const json_t *messages)
+json_t *model_grid_results(const json_t *grid, const struct model_pairs *messages)
 {
     json_t *results = model_json_require(json_array());
     uint32_t size = model_grid_size(grid);
     for (uint32_t index = 0; index < size && size <= MODEL_GRID_MAX; index++) {
         char key[12];
         (void)snprintf(key, sizeof(key), "%u", index);
-        const char *message = model_json_text(messages, key);
-        json_t *result = model_pipeline_outputs(message != NULL ? message : "");
+        json_t *result = model_pipeline_outputs(model_pairs_text(messages, key));
         for (size_t i = 0; i < json_array_size(grid); i++) {
             const char *name = model_json_text(json_array_get(grid, i), "name");
             const char *value = model_grid_value(grid, i, index);
@@ -111,16 +110,17 @@ json_t *model_grid_results(const json_t *grid, const json_t *messages)
     return results;
 }
 
-json_t *model_grid_best(const json_t *best, const json_t *results, struct error *error)
+json_t *model_grid_best(const struct kube_pipeline_best *best, const json_t *results,
+                        struct error *error)
 {
-    const char *most = model_json_text(best, "max"), *least = model_json_text(best, "min");
-    const char *name = most != NULL ? most : least != NULL ? least : "";
+    const bool is_max = best->max[0] != '\0';
+    const char *name = is_max ? best->max : best->min;
     json_t *found = NULL;
     JSON_ARRAY_FOREACH (result, results) {
         const char *value = model_json_text(result, name);
         /* Compare the first candidate with itself, to reject it if it is not a number. */
         const char *other = found != NULL ? model_json_text(found, name) : value;
-        const char *sign = found == NULL ? ">=" : most != NULL ? ">" : "<";
+        const char *sign = found == NULL ? ">=" : is_max ? ">" : "<";
         struct error ignored = ERROR_INIT;
         bool better = false;
         if (value != NULL && condition_evaluate(sign, value, other, &better, &ignored) == 0 &&

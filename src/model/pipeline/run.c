@@ -5,12 +5,11 @@
 
 #include "base/hash.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "condition.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
 #include "model/pipeline/grid.h"
 #include "model/validation/suggest.h"
 #include "references.h"
@@ -20,60 +19,59 @@
 
 /* ---- Building a run from its Pipeline */
 
-static int reject_unknown(const json_t *pipeline, const char *name, struct error *error)
+static int reject_unknown(const struct kube_pipeline *pipeline, const char *name,
+                          struct error *error)
 {
-    const json_t *known = field_at(pipeline, "spec.parameters");
     struct model_nearest nearest;
     model_nearest_init(&nearest, name);
-    JSON_ARRAY_FOREACH (item, known)
-        model_nearest_offer(&nearest, field_text(item, "name"));
+    KUBE_FOREACH (item, pipeline->spec->parameters)
+        model_nearest_offer(&nearest, item->name);
     return error_set(error, ERROR_INVALID, "pipeline %s has no parameter '%.100s'%s%s%s",
-                     field_text(pipeline, "metadata.name"), name,
-                     nearest.best != NULL ? "; did you mean '" : "",
+                     pipeline->metadata->name, name, nearest.best != NULL ? "; did you mean '" : "",
                      nearest.best != NULL ? nearest.best : "", nearest.best != NULL ? "'?" : "");
 }
 
-static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *error)
+static int fill_parameters(const struct kube_pipeline *pipeline, json_t *spec, struct error *error)
 {
-    const json_t *known = field_at(pipeline, "spec.parameters");
     json_t *given = json_object_get(spec, "parameters");
     if (json_array_size(given) > MODEL_PARAMETERS_MAX)
         return 0; /* Validation reports the excess parameters later. */
     json_auto_t *all = json_array();
-    int result = 0;
-    for (size_t i = 0; i < json_array_size(given) && result == 0; i++) {
-        const char *name = field_text(json_array_get(given, i), "name");
-        if (field_find(known, "name", name) == NULL)
-            result = reject_unknown(pipeline, name, error);
-        (void)json_array_append(all, json_array_get(given, i));
-    }
-    for (size_t i = 0; i < json_array_size(known) && result == 0; i++) {
-        json_t *parameter = json_array_get(known, i);
+    JSON_ARRAY_FOREACH (parameter, given) {
         const char *name = field_text(parameter, "name");
-        if (field_find(given, "name", name) != NULL)
-            continue;
-        if (json_object_get(parameter, "value") == NULL)
-            result = error_set(error, ERROR_INVALID,
-                               "parameter '%.100s' has no default and must be set", name);
+        if (KUBE_FIND(pipeline->spec->parameters, name, name) == NULL)
+            return reject_unknown(pipeline, name, error);
         (void)json_array_append(all, parameter);
     }
-    if (result == 0 && json_array_size(all) > 0)
+    KUBE_FOREACH (parameter, pipeline->spec->parameters) {
+        if (field_find(given, "name", parameter->name) != NULL)
+            continue;
+        if (!parameter->has_value)
+            return error_set(error, ERROR_INVALID,
+                             "parameter '%.100s' has no default and must be set", parameter->name);
+        (void)json_array_append_new(all, slice_parse(parameter->json));
+    }
+    if (json_array_size(all) > 0)
         (void)json_object_set(spec, "parameters", all);
-    return result;
+    return 0;
 }
 
-int model_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error)
+int model_pipeline_fill(const struct kube_pipeline *pipeline, json_t *run, struct error *error)
 {
     json_t *spec = json_object_get(run, "spec");
     if (fill_parameters(pipeline, spec, error) < 0)
         return -1;
-    (void)json_object_set(spec, "steps", field_at(pipeline, "spec.steps"));
-    static const char *const taken[] = {"ttlSecondsAfterFinished", "mlflow"};
-    for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++) {
-        json_t *value = json_object_get(json_object_get(pipeline, "spec"), taken[i]);
-        if (value != NULL && json_object_get(spec, taken[i]) == NULL)
-            (void)json_object_set(spec, taken[i], value);
-    }
+    const struct kube_pipeline_spec *from = pipeline->spec;
+    json_t *steps = json_array();
+    KUBE_FOREACH (step, from->steps)
+        (void)json_array_append_new(steps, slice_parse(step->json));
+    (void)json_object_set_new(spec, "steps", steps);
+    json_t *ttl = from->has_ttl_seconds_after_finished
+                      ? json_integer(from->ttl_seconds_after_finished)
+                      : NULL;
+    (void)json_object_update_missing_new(spec,
+                                         json_pack("{s:o*, s:o*}", "ttlSecondsAfterFinished", ttl,
+                                                   "mlflow", slice_parse(from->mlflow->json)));
     return 0;
 }
 
@@ -108,7 +106,8 @@ json_t *model_pipeline_outputs(const char *text)
 /* ---- Values */
 
 struct values {
-    const json_t *run, *outputs;
+    const struct kube_pipeline_run *run;
+    const json_t *outputs;
     const json_t *grid; /* The current step's grid, or NULL. */
     struct error *error;
 };
@@ -120,9 +119,9 @@ static const char *value_of(void *context, const struct reference *reference)
     if (reference->step == NULL && field_find(values->grid, "name", reference->name) != NULL)
         return reference_unexpanded;
     if (reference->step == NULL) {
-        const json_t *parameter =
-            field_find(field_at(values->run, "spec.parameters"), "name", reference->name);
-        value = model_json_text(parameter, "value");
+        const struct kube_pipeline_parameter *parameter =
+            KUBE_FIND(values->run->spec->parameters, name, reference->name);
+        value = parameter != NULL && parameter->has_value ? parameter->value : NULL;
         if (value == NULL)
             (void)error_set(values->error, ERROR_INVALID, "unknown pipeline parameter '%.100s'",
                             reference->name);
@@ -144,19 +143,19 @@ static int fail_growth(struct error *error)
         REFERENCE_GROWTH_BYTES_MAX);
 }
 
-int model_pipeline_should_run(const json_t *run, const json_t *step, const json_t *outputs,
+int model_pipeline_should_run(const struct kube_pipeline_run *run,
+                              const struct kube_pipeline_step *step, const json_t *outputs,
                               bool *ret_wanted, struct error *error)
 {
-    const char *when = model_json_text(step, "when");
     struct values values = {.run = run, .outputs = outputs, .error = error};
     struct condition condition;
     struct buf left, right;
     buf_init(&left, REFERENCE_GROWTH_BYTES_MAX);
     buf_init(&right, REFERENCE_GROWTH_BYTES_MAX);
     *ret_wanted = true;
-    if (when == NULL)
+    if (step->when[0] == '\0')
         return 0;
-    int result = condition_parse(when, &condition, error);
+    int result = condition_parse(step->when, &condition, error);
     if (result == 0 &&
         (!reference_expand(buf_text(&condition.left), false, value_of, &values, &left) ||
          !reference_expand(buf_text(&condition.right), false, value_of, &values, &right)))
@@ -180,12 +179,11 @@ static void add_variable(json_t *container, const char *name, const char *value)
         model_json_push(env, json_pack("{s:s, s:s}", "name", name, "value", value));
 }
 
-static json_t *template_of(const char *run, const json_t *step)
+static json_t *template_of(const char *run, const struct kube_pipeline_step *step)
 {
-    json_t *template = model_json_require(json_deep_copy(json_object_get(step, "template")));
+    json_t *template = step->template->is_set ? slice_parse(step->template->json) : json_object();
     json_t *containers = field_at(template, "spec.containers");
-    json_t *labels =
-        json_pack("{s:s, s:s}", MODEL_LABEL_RUN, run, MODEL_LABEL_STEP, field_text(step, "name"));
+    json_t *labels = json_pack("{s:s, s:s}", MODEL_LABEL_RUN, run, MODEL_LABEL_STEP, step->name);
     JSON_ARRAY_FOREACH (container, containers) {
         const char *path = model_json_text(container, "terminationMessagePath");
         /* The step writes its outputs to the termination message file. */
@@ -217,23 +215,23 @@ void model_files_image(const char *namespace_name, const char *digest,
 }
 
 /* Returns true if another step uses the files of step `name`. */
-static bool exports_files(const json_t *run, const char *name)
+static bool exports_files(const struct kube_pipeline_run *run, const char *name)
 {
-    JSON_ARRAY_FOREACH (step, field_at(run, "spec.steps"))
-        if (json_list_has(json_object_get(step, "files"), name))
+    KUBE_FOREACH (step, run->spec->steps)
+        if (model_strings_contain(&step->files, name))
             return true;
     return false;
 }
 
-static void put_files(const struct values *values, const json_t *step, json_t *template)
+static void put_files(const struct values *values, const struct kube_pipeline_step *step,
+                      json_t *template)
 {
-    const json_t *files = json_object_get(step, "files");
     const json_t *containers = field_at(template, "spec.containers");
-    const char *name = field_text(step, "name");
+    const char *name = step->name;
     json_auto_t *annotation = model_json_require(json_object()),
                 *from = model_json_require(json_object());
-    for (size_t i = 0; i < json_array_size(files) && values->outputs != NULL; i++) {
-        const char *other = json_text(json_array_get(files, i));
+    for (size_t i = 0; i < step->files.count && values->outputs != NULL; i++) {
+        const char *other = step->files.items[i];
         const char *digest =
             model_json_text(json_object_get(values->outputs, other), MODEL_FILES_OUTPUT);
         if (digest != NULL)
@@ -255,22 +253,24 @@ static void put_files(const struct values *values, const json_t *step, json_t *t
 }
 
 /* Turns the Job into an Indexed Job with one index per combination of grid parameters. */
-static void put_grid(const json_t *step, const json_t *grid, json_t *spec)
+static void put_grid(const struct kube_pipeline_step *step, const json_t *grid, json_t *spec)
 {
     json_int_t size = model_grid_size(grid);
     annotate(json_object_get(spec, "template"), MODEL_ANNOTATION_GRID, grid);
     model_json_put(spec, "completionMode", json_string("Indexed"));
     model_json_put(spec, "completions", json_integer(size));
-    model_json_put(spec, "parallelism", json_integer(field_number(step, "parallelism", size)));
-    model_json_put(spec, "backoffLimitPerIndex", json_integer(field_number(step, "retries", 0)));
+    model_json_put(spec, "parallelism",
+                   json_integer(step->parallelism > 0 ? step->parallelism : size));
+    model_json_put(spec, "backoffLimitPerIndex", json_integer(step->retries));
 }
 
-json_t *model_pipeline_job(const json_t *run, const json_t *step, const json_t *outputs,
+json_t *model_pipeline_job(const struct kube_pipeline_run *run,
+                           const struct kube_pipeline_step *step, const json_t *outputs,
                            struct error *error)
 {
-    const char *run_name = field_text(run, "metadata.name"), *name = field_text(step, "name");
+    const char *run_name = run->metadata->name, *name = step->name;
     struct error missing = ERROR_INIT;
-    json_t *grid = json_object_get(step, "grid");
+    json_auto_t *grid = slice_parse(step->grid);
     struct values values = {.run = run, .outputs = outputs, .grid = grid, .error = &missing};
     json_t *template = template_of(run_name, step);
     if (outputs != NULL && !reference_substitute(template, value_of, &values))
@@ -290,12 +290,12 @@ json_t *model_pipeline_job(const json_t *run, const json_t *step, const json_t *
     if (grid != NULL)
         put_grid(step, grid, spec);
     else
-        model_json_put(spec, "backoffLimit", json_integer(field_number(step, "retries", 0)));
-    return model_json_require(
-        json_pack("{s:s, s:s, s:{s:o, s:s, s:{s:s, s:s}}, s:o}", "apiVersion", "batch/v1", "kind",
-                  "Job", "metadata", "name", json_sprintf("%s-%s", run_name, name), "namespace",
-                  field_text(run, "metadata.namespace"), "labels", MODEL_LABEL_RUN, run_name,
-                  MODEL_LABEL_STEP, name, "spec", spec));
+        model_json_put(spec, "backoffLimit", json_integer(step->retries));
+    return model_json_require(json_pack("{s:s, s:s, s:{s:o, s:s, s:{s:s, s:s}}, s:o}", "apiVersion",
+                                        "batch/v1", "kind", "Job", "metadata", "name",
+                                        json_sprintf("%s-%s", run_name, name), "namespace",
+                                        run->metadata->namespace_name, "labels", MODEL_LABEL_RUN,
+                                        run_name, MODEL_LABEL_STEP, name, "spec", spec));
 }
 
 void model_pipeline_digest(const json_t *job, const char *pipeline,

@@ -208,10 +208,13 @@ START_TEST(parameters_cannot_blow_up_a_step)
                   "when", json_string("$(params.p)$(params.p)$(params.p) == 1"));
     json_t *run = json_pack("{s:{s:[{s:s, s:o}]}}", "spec", "parameters", "name", "p", "value",
                             repeated("x", 100000));
-    ck_assert_ptr_null(model_pipeline_job(run, step, outputs, &error));
+    KUBE_LOCAL_TREE(pipeline_run, typed_run, run);
+    KUBE_LOCAL_TREE(pipeline_step, typed_step, step);
+    ck_assert_ptr_null(model_pipeline_job(typed_run, typed_step, outputs, &error));
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     error = ERROR_INIT;
-    ck_assert_int_eq(model_pipeline_should_run(run, step, outputs, &(bool){false}, &error), -1);
+    ck_assert_int_eq(
+        model_pipeline_should_run(typed_run, typed_step, outputs, &(bool){false}, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     json_decref(run);
     json_decref(step);

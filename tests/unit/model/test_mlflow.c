@@ -9,6 +9,7 @@
 #define NOW UINT64_C(1780315200000) /* 2026-06-01T12:00Z */
 
 static json_t *run, *status;
+static struct model_arena arena;
 
 static json_t *parse(const char *text)
 {
@@ -29,8 +30,28 @@ static void setup(void)
               "\"outputs\":{\"loss\":\"1e-2\",\"model\":\"a\",\"none\":\"\",\"odd\":\"1-2\"}}]}");
 }
 
+static const struct kube_pipeline_run *typed_run(void)
+{
+    KUBE_LOCAL_TREE(pipeline_run, value, run);
+    return KUBE_COPY(&arena, value);
+}
+
+static const struct kube_pipeline_run_status *typed_status(void)
+{
+    KUBE_LOCAL_TREE(pipeline_run_status, value, status);
+    return KUBE_COPY(&arena, value);
+}
+
+static void set_status(json_t *next)
+{
+    json_decref(status);
+    status = next;
+}
+
 static void teardown(void)
 {
+    model_arena_free(arena.chunks);
+    arena = (struct model_arena){.chunks = NULL};
     json_decref(run);
     json_decref(status);
 }
@@ -45,23 +66,23 @@ static void expect(json_t *json, const char *expected)
 
 START_TEST(a_run_becomes_requests)
 {
-    expect(model_mlflow_create(run, status, "7", "u"),
+    expect(model_mlflow_create(typed_run(), typed_status(), "7", "u"),
            "{\"experiment_id\":\"7\",\"run_name\":\"one\",\"start_time\":1780315200000,\"tags\":[{"
            "\"key\":\"shoal.uid\",\"value\":\"u\"},{\"key\":\"mlflow.source.name\",\"value\":"
            "\"churn\"}]}");
-    expect(model_mlflow_batch(run, status, "r", 0),
+    expect(model_mlflow_batch(typed_run(), typed_status(), "r", 0),
            "{\"metrics\":[{\"key\":\"train/loss\",\"step\":0,\"timestamp\":1780315204000,\"value\":"
            "0.01}],\"params\":[{\"key\":\"epochs\",\"value\":\"3\"}],\"run_id\":\"r\",\"tags\":[{"
            "\"key\":\"train/model\",\"value\":\"a\"},{\"key\":\"train/none\",\"value\":\"\"},{"
            "\"key\":\"train/odd\",\"value\":\"1-2\"},{\"key\":\"train/image\",\"value\":"
            "\"sha256:1\"}]}");
-    ck_assert_ptr_null(model_mlflow_batch(run, status, "r", 1));
-    expect(model_mlflow_end(status, "r"),
+    ck_assert_ptr_null(model_mlflow_batch(typed_run(), typed_status(), "r", 1));
+    expect(model_mlflow_end(typed_status(), "r"),
            "{\"end_time\":1780315205000,\"run_id\":\"r\",\"status\":\"FINISHED\"}");
     (void)json_object_set_new(status, "phase", json_string("Failed"));
-    expect(model_mlflow_end(status, "r"),
+    expect(model_mlflow_end(typed_status(), "r"),
            "{\"end_time\":1780315205000,\"run_id\":\"r\",\"status\":\"FAILED\"}");
-    ck_assert_str_eq(model_mlflow_experiment(run), "churn");
+    ck_assert_str_eq(model_mlflow_experiment(typed_run()), "churn");
 }
 END_TEST
 
@@ -73,10 +94,10 @@ START_TEST(many_values_are_batched)
         (void)snprintf(name, sizeof(name), "x%d", i);
         (void)json_object_set_new(outputs, name, json_string("1"));
     }
-    json_t *second = model_mlflow_batch(run, status, "r", 1);
+    json_t *second = model_mlflow_batch(typed_run(), typed_status(), "r", 1);
     ck_assert_uint_eq(json_array_size(json_object_get(second, "metrics")), 51);
     ck_assert_uint_eq(json_array_size(json_object_get(second, "params")), 0);
-    ck_assert_ptr_null(model_mlflow_batch(run, status, "r", 2));
+    ck_assert_ptr_null(model_mlflow_batch(typed_run(), typed_status(), "r", 2));
     json_decref(second);
 }
 END_TEST
@@ -85,17 +106,18 @@ START_TEST(an_unresponsive_server_is_abandoned)
 {
     static const uint64_t pauses_ms[] = {10000, 40000, 160000, 640000, 2560000};
     wall_ms_t now = NOW;
-    ck_assert_uint_eq(model_mlflow_due(run, status), 0);
+    ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()), 0);
     for (size_t i = 0; i < 5; i++) {
-        model_mlflow_begin(status, now);
-        ck_assert_uint_eq(model_mlflow_due(run, status), now + MODEL_MLFLOW_SENDING_MS);
-        model_mlflow_note(status, NULL, "nobody answers", now);
-        ck_assert_uint_eq(model_mlflow_due(run, status), now + pauses_ms[i]);
+        set_status(model_mlflow_begin(typed_status(), now));
+        ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()),
+                          now + MODEL_MLFLOW_SENDING_MS);
+        set_status(model_mlflow_note(typed_status(), NULL, "nobody answers", now));
+        ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()), now + pauses_ms[i]);
         now += pauses_ms[i];
     }
-    model_mlflow_begin(status, now);
-    model_mlflow_note(status, NULL, "nobody answers", now);
-    ck_assert_uint_eq(model_mlflow_due(run, status), MODEL_MLFLOW_NEVER);
+    set_status(model_mlflow_begin(typed_status(), now));
+    set_status(model_mlflow_note(typed_status(), NULL, "nobody answers", now));
+    ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()), MODEL_MLFLOW_NEVER);
     ck_assert_str_eq(field_text(status, "mlflow.message"), "nobody answers; giving up");
     expect(json_incref(json_object_get(status, "conditions")),
            "[{\"message\":\"nobody answers; giving up\",\"reason\":\"GivenUp\",\"status\":"
@@ -105,12 +127,12 @@ END_TEST
 
 START_TEST(a_run_is_sent_once)
 {
-    model_mlflow_begin(status, NOW);
-    model_mlflow_note(status, "abc", "", NOW);
-    ck_assert_uint_eq(model_mlflow_due(run, status), MODEL_MLFLOW_NEVER);
+    set_status(model_mlflow_begin(typed_status(), NOW));
+    set_status(model_mlflow_note(typed_status(), "abc", "", NOW));
+    ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()), MODEL_MLFLOW_NEVER);
     (void)json_object_del(status, "mlflow");
     (void)json_object_del(json_object_get(run, "spec"), "mlflow");
-    ck_assert_uint_eq(model_mlflow_due(run, status), MODEL_MLFLOW_NEVER);
+    ck_assert_uint_eq(model_mlflow_due(typed_run(), typed_status()), MODEL_MLFLOW_NEVER);
 }
 END_TEST
 

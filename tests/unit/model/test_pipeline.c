@@ -22,7 +22,9 @@ static const char *decide(const char *when)
     json_t *run = parse("{\"spec\":{\"parameters\":[{\"name\":\"least\",\"value\":\"0.9\"}]}}");
     json_t *outputs = parse("{\"test\":{\"accuracy\":\"0.93\",\"name\":\"a > b\"}}");
     json_t *step = json_pack("{s:s}", "when", when);
-    int result = model_pipeline_should_run(run, step, outputs, &wanted, &error);
+    KUBE_LOCAL_TREE(pipeline_run, typed_run, run);
+    KUBE_LOCAL_TREE(pipeline_step, typed_step, step);
+    int result = model_pipeline_should_run(typed_run, typed_step, outputs, &wanted, &error);
     json_decref(run);
     json_decref(outputs);
     json_decref(step);
@@ -97,7 +99,8 @@ static void expect_fill(const char *parameters, const char *expected)
     struct error error = ERROR_INIT;
     json_t *from = parse(pipeline),
            *run = json_pack("{s:{s:o}}", "spec", "parameters", parse(parameters));
-    int result = model_pipeline_fill(from, run, &error);
+    KUBE_LOCAL_TREE(pipeline, typed, from);
+    int result = model_pipeline_fill(typed, run, &error);
     char *text = json_dumps(json_object_get(run, "spec"), JSON_SORT_KEYS | JSON_COMPACT);
     ck_assert_str_eq(result < 0 ? error.message : text, expected);
     free(text);

@@ -8,10 +8,10 @@
 #include "base/memory.h"
 #include "batch/run_outcomes.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/units/cron.h"
 #include "model/units/timestamp.h"
+#include "state/progress_records.h"
 
 #define MINUTE_DIGITS_MAX 10
 #define MINUTE_MS         60000
@@ -133,27 +133,14 @@ static bool is_active(const struct scheduled *scheduled)
 
 /* ---- The progress object */
 
-static wall_ms_t time_in(const json_t *status, const char *key)
-{
-    const char *text = json_string_value(json_object_get(status, key));
-    wall_ms_t wall_ms = 0;
-    return text != NULL && timestamp_parse(text, &wall_ms) ? wall_ms : 0;
-}
-
 static void read_progress(struct scheduled *scheduled)
 {
-    struct model_key key = scheduled->key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    model_progress_key(&key, MODEL_KIND_CRONJOBPROGRESS, scheduled->uid);
-    const struct store_object *object =
-        store_object(scheduled->store, model_key_format(&key, text));
-    if (object == NULL)
-        return;
-    json_auto_t *json = model_body_parse(object->body);
-    const json_t *status = json_object_get(json, "status");
+    const struct store_object *object = progress_of_object(
+        scheduled->store, MODEL_KIND_CRONJOBPROGRESS, &scheduled->key, scheduled->uid);
+    const struct kube_cron_job_status *status = KUBE_OF(cron_job_progress, object)->status;
     scheduled->last_minute =
-        history_minute(scheduled, time_in(status, "lastScheduleTime") / MINUTE_MS);
-    scheduled->succeeded_wall_ms = time_in(status, "lastSuccessfulTime");
+        history_minute(scheduled, status->last_schedule_time_wall_ms / MINUTE_MS);
+    scheduled->succeeded_wall_ms = status->last_successful_time_wall_ms;
     if (hlc_is_future(scheduled->succeeded_wall_ms, scheduled->now_wall_ms))
         scheduled->succeeded_wall_ms = 0;
 }
@@ -191,7 +178,7 @@ static void write_progress(const struct scheduled *scheduled, const struct objec
 /* ---- Starting runs */
 
 static void create_run(const struct scheduled *scheduled, const struct object_writer *writer,
-                       const json_t *object, uint64_t minute)
+                       const struct store_object *object, uint64_t minute)
 {
     char name[MODEL_NAME_CHARS_MAX + 1], time[TIMESTAMP_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
@@ -207,9 +194,9 @@ static void create_run(const struct scheduled *scheduled, const struct object_wr
 /* Returns the latest due time that has had no run, or 0. Earlier missed times are skipped, as in
  * Kubernetes. */
 static uint64_t due_minute(const struct object_view *view, const struct scheduled *scheduled,
-                           const struct model_schedule *schedule, const json_t *spec)
+                           const struct model_schedule *schedule,
+                           const struct kube_cron_job_spec *spec)
 {
-    const json_t *deadline = json_object_get(spec, "startingDeadlineSeconds");
     uint64_t after = view->object->created_wall_ms / MINUTE_MS;
     /* A clock was wrong, so past runs are unknown. Skip any missed runs. */
     if (hlc_is_future(view->object->created_wall_ms, view->now.wall_ms) || scheduled->was_ahead)
@@ -217,32 +204,28 @@ static uint64_t due_minute(const struct object_view *view, const struct schedule
     if (scheduled->last_minute > after)
         after = scheduled->last_minute;
     uint64_t minute = model_schedule_last(schedule, after, view->now.wall_ms / MINUTE_MS);
-    if (deadline != NULL &&
-        minute * MINUTE_MS + (uint64_t)json_integer_value(deadline) * 1000 < view->now.wall_ms)
+    if (spec->has_starting_deadline_seconds &&
+        minute * MINUTE_MS + spec->starting_deadline_seconds * 1000 < view->now.wall_ms)
         return 0;
     return minute;
 }
 
-bool schedule_needs_majority(const json_t *object)
+bool schedule_needs_majority(const struct kube_cron_job_spec *spec)
 {
-    const json_t *job = field_at(object, "spec.jobTemplate.spec");
-    return schedule_forbids(object) || field_number(job, "backoffLimit", 1) == 0 ||
-           field_number(job, "backoffLimitPerIndex", 1) == 0;
-}
-
-bool schedule_forbids(const json_t *object)
-{
-    return strcmp(field_text(object, "spec.concurrencyPolicy"), "Forbid") == 0;
+    const struct kube_job_spec *job = spec->job_template->spec;
+    return spec->concurrency_policy == KUBE_CONCURRENCY_FORBID ||
+           (job->has_backoff_limit && job->backoff_limit == 0) ||
+           (job->has_backoff_limit_per_index && job->backoff_limit_per_index == 0);
 }
 
 static void start(struct scheduled *scheduled, const struct object_writer *writer,
-                  const json_t *object, uint64_t minute)
+                  const struct store_object *object, uint64_t minute)
 {
-    bool replaces = strcmp(field_text(object, "spec.concurrencyPolicy"), "Replace") == 0;
-    if (schedule_forbids(object) && is_active(scheduled))
+    const enum kube_concurrency policy = KUBE_OF(cron_job, object)->spec->concurrency_policy;
+    if (policy == KUBE_CONCURRENCY_FORBID && is_active(scheduled))
         return;
     for (size_t i = 0; i < scheduled->runs_count; i++)
-        if (replaces && scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
+        if (policy == KUBE_CONCURRENCY_REPLACE && scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
             object_delete(writer, scheduled->runs[i].key);
     create_run(scheduled, writer, object, minute);
     find_runs(scheduled, writer); /* Reread, so that a failed write leaves the run due. */
@@ -250,11 +233,10 @@ static void start(struct scheduled *scheduled, const struct object_writer *write
 
 /* Deletes the runs in `state`, except the newest `kept`. */
 static void delete_old(const struct scheduled *scheduled, const struct object_writer *writer,
-                       enum schedule_state state, const json_t *kept)
+                       enum schedule_state state, int64_t kept)
 {
-    json_int_t left = json_integer_value(kept);
     for (size_t i = 0; i < scheduled->runs_count; i++)
-        if (scheduled->runs[i].end.state == state && left-- <= 0)
+        if (scheduled->runs[i].end.state == state && kept-- <= 0)
             object_delete(writer, scheduled->runs[i].key);
 }
 
@@ -270,48 +252,36 @@ static boot_ms_t next_check(const struct scheduled *scheduled,
            (is_active(scheduled) && wait_ms > ACTIVE_POLL_MS ? ACTIVE_POLL_MS : wait_ms);
 }
 
-static int read_schedule(const json_t *spec, struct model_schedule *ret_schedule,
-                         struct error *error)
-{
-    const char *text = json_string_value(json_object_get(spec, "schedule"));
-    const char *zone = json_string_value(json_object_get(spec, "timeZone"));
-    int result = model_schedule_parse(text != NULL ? text : "", ret_schedule, error);
-    return result == 0 ? model_schedule_set_zone(ret_schedule, zone != NULL ? zone : "", error)
-                       : result;
-}
-
 boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct object_view *view,
-                             const struct object_writer *writer)
+                             const struct object_writer *writer, uint32_t succeeded_limit,
+                             uint32_t failed_limit)
 {
     struct scheduled scheduled = {
         .kind = kind, .store = view->store, .now_wall_ms = view->now.wall_ms};
     struct model_schedule schedule;
     struct error error = ERROR_INIT;
-    json_auto_t *json = model_body_parse(view->object->body);
-    const json_t *spec = json_object_get(json, "spec");
+    const struct kube_cron_job_spec *spec = KUBE_OF(cron_job, view->object)->spec;
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     /* Without a schedule, runs start only on demand. */
-    if (json_object_get(spec, "schedule") == NULL)
+    if (spec->schedule[0] == '\0')
         return BOOT_MS_NEVER;
     if (!model_key_parse(view->object->key, &scheduled.key) ||
-        read_schedule(spec, &schedule, &error) < 0) {
+        model_schedule_parse(spec->schedule, &schedule, &error) < 0 ||
+        model_schedule_set_zone(&schedule, spec->time_zone, &error) < 0) {
         object_report(writer, error.message); /* For example, an unknown time zone. */
     } else {
         memcpy(scheduled.uid, view->object->uid, sizeof(scheduled.uid));
         read_progress(&scheduled);
         run_outcomes_read(view, &scheduled.outcomes);
         find_runs(&scheduled, writer);
-        uint64_t minute = json_is_true(json_object_get(spec, "suspend"))
-                              ? 0
-                              : due_minute(view, &scheduled, &schedule, spec);
+        uint64_t minute = spec->suspend ? 0 : due_minute(view, &scheduled, &schedule, spec);
         bool waits =
-            minute > 0 && view->lacks_majority && kind->is_leased && schedule_needs_majority(json);
+            minute > 0 && view->lacks_majority && kind->is_leased && schedule_needs_majority(spec);
         if (minute > 0 && !waits)
-            start(&scheduled, writer, json, minute);
+            start(&scheduled, writer, view->object, minute);
         run_outcomes_write(&scheduled.outcomes, writer, &schedule, spec);
-        delete_old(&scheduled, writer, SCHEDULE_SUCCEEDED,
-                   json_object_get(spec, kind->succeeded_limit));
-        delete_old(&scheduled, writer, SCHEDULE_FAILED, json_object_get(spec, kind->failed_limit));
+        delete_old(&scheduled, writer, SCHEDULE_SUCCEEDED, succeeded_limit);
+        delete_old(&scheduled, writer, SCHEDULE_FAILED, failed_limit);
         write_progress(&scheduled, writer);
         next_boot_ms = waits ? view->now.boot_ms + MAJORITY_POLL_MS
                              : next_check(&scheduled, &schedule, view->now);

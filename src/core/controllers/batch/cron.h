@@ -18,11 +18,10 @@ struct schedule_end {
 struct schedule_kind {
     enum model_kind run_kind;
     bool is_leased; /* Runs that must not overlap or repeat need a majority of the voters. */
-    /* Names of the `spec` fields that limit the run history. */
-    const char *succeeded_limit, *failed_limit;
     /* Returns a new reference to the run of `object` for a scheduled time, or NULL with `error`
      * set. */
-    json_t *(*build)(const json_t *object, const char *name, const char *time, struct error *error);
+    json_t *(*build)(const struct store_object *object, const char *name, const char *time,
+                     struct error *error);
     /* Reads a run's result. `ret_end` is preset to SCHEDULE_ACTIVE. */
     void (*read_end)(const struct store *store, const struct model_key *run,
                      const uint8_t uid[static 16], struct schedule_end *ret_end);
@@ -33,13 +32,12 @@ struct schedule_kind {
 
 /* Returns true if the CronJob's runs must not overlap or repeat. Both sides of a partition would
  * otherwise start them. */
-bool schedule_needs_majority(const json_t *object);
-/* Returns true if `object` has concurrencyPolicy Forbid. */
-bool schedule_forbids(const json_t *object);
+bool schedule_needs_majority(const struct kube_cron_job_spec *spec);
 
 /* Reconciles an object whose `spec` has the CronJob fields schedule, timeZone, concurrencyPolicy,
- * startingDeadlineSeconds and suspend. */
+ * startingDeadlineSeconds and suspend. The limits are those of its history of runs. */
 boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct object_view *view,
-                             const struct object_writer *writer);
+                             const struct object_writer *writer, uint32_t succeeded_limit,
+                             uint32_t failed_limit);
 
 #endif

@@ -5,8 +5,7 @@
 #include "batch/run_outcomes.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/object/job.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "objects/object_controller.h"
@@ -79,10 +78,7 @@ static const char *external_result(const struct object_view *view)
         model_status_key_of(view->object->key, view->object->uid, key)
             ? store_object(view->store, key)
             : NULL;
-    json_auto_t *json = stored != NULL ? model_body_parse(stored->body) : NULL;
-    if (strcmp(field_condition(json, "Complete"), "True") == 0)
-        return RESULT_COMPLETE;
-    return strcmp(field_condition(json, "Failed"), "True") == 0 ? "Failed" : NULL;
+    return model_job_result(KUBE_OF(job, stored)->status);
 }
 
 /* Returns true if the Job has finished. */

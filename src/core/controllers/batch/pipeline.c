@@ -2,20 +2,19 @@
 #include <string.h>
 
 #include "batch/cron.h"
-#include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
-#include "model/units/timestamp.h"
+#include "state/progress_records.h"
 
 #define ANNOTATION_TIME "shoal.dev/scheduled-timestamp"
 
-static json_t *create_run(const json_t *pipeline, const char *name, const char *time,
+static json_t *create_run(const struct store_object *object, const char *name, const char *time,
                           struct error *error)
 {
-    json_t *run =
-        json_pack("{s:s, s:s, s:{s:s, s:s, s:{s:s}}, s:{s:s}}", "apiVersion", "shoal.dev/v1",
-                  "kind", "PipelineRun", "metadata", "name", name, "namespace",
-                  field_text(pipeline, "metadata.namespace"), "annotations", ANNOTATION_TIME, time,
-                  "spec", "pipeline", field_text(pipeline, "metadata.name"));
+    const struct kube_pipeline *pipeline = KUBE_OF(pipeline, object);
+    json_t *run = json_pack("{s:s, s:s, s:{s:s, s:s, s:{s:s}}, s:{s:s}}", "apiVersion",
+                            "shoal.dev/v1", "kind", "PipelineRun", "metadata", "name", name,
+                            "namespace", pipeline->metadata->namespace_name, "annotations",
+                            ANNOTATION_TIME, time, "spec", "pipeline", pipeline->metadata->name);
     if (model_pipeline_fill(pipeline, run, error) == 0)
         return run;
     json_decref(run);
@@ -25,23 +24,27 @@ static json_t *create_run(const json_t *pipeline, const char *name, const char *
 static void read_end(const struct store *store, const struct model_key *run,
                      const uint8_t uid[static 16], struct schedule_end *ret_end)
 {
-    json_auto_t *status = pipelinerun_progress(store, run, uid);
-    if (timestamp_parse(field_text(status, "completionTime"), &ret_end->ended_wall_ms))
-        ret_end->state = strcmp(field_text(status, "phase"), "Succeeded") == 0 ? SCHEDULE_SUCCEEDED
-                                                                               : SCHEDULE_FAILED;
+    const struct store_object *progress =
+        progress_of_object(store, MODEL_KIND_PIPELINERUNPROGRESS, run, uid);
+    const struct kube_pipeline_run_status *status =
+        KUBE_OF(pipeline_run_progress, progress)->status;
+    ret_end->ended_wall_ms = status->completion_time_wall_ms;
+    if (ret_end->ended_wall_ms > 0)
+        ret_end->state =
+            strcmp(status->phase, "Succeeded") == 0 ? SCHEDULE_SUCCEEDED : SCHEDULE_FAILED;
 }
 
 static const struct schedule_kind schedule = {
     .run_kind = MODEL_KIND_PIPELINERUN,
-    .succeeded_limit = "successfulRunsHistoryLimit",
-    .failed_limit = "failedRunsHistoryLimit",
     .build = create_run,
     .read_end = read_end,
 };
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
-    return schedule_reconcile(&schedule, view, writer);
+    const struct kube_pipeline_spec *spec = KUBE_OF(pipeline, view->object)->spec;
+    return schedule_reconcile(&schedule, view, writer, spec->successful_runs_history_limit,
+                              spec->failed_runs_history_limit);
 }
 
 const struct object_controller object_controller_pipeline = {.kind = &model_kind_pipeline,

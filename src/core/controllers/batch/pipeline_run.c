@@ -5,13 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory.h"
+#include "base/memory_auto.h"
 #include "batch/step_reuse.h"
 #include "kinds/controller.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/mlflow.h"
@@ -19,17 +18,16 @@
 #include "model/units/timestamp.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
-
-/* Step phases. A run itself is never "Waiting" or "Skipped". */
-#define WAITING   "Waiting"
-#define RUNNING   "Running"
-#define SUCCEEDED "Succeeded"
-#define FAILED    "Failed"
-#define SKIPPED   "Skipped"
+#include "state/progress_records.h"
 
 /* Maximum interval between reconciliations of a PipelineRun. A finished run is reconciled once
  * more, in case a node with stale data wrote its last status and then died. */
 #define POLL_MS 10000
+
+struct step {
+    const struct kube_pipeline_step *spec;
+    const struct kube_pipeline_step_status *state; /* Owned. */
+};
 
 struct run {
     struct model_key key;
@@ -37,44 +35,50 @@ struct run {
     const struct store *store;
     const struct object_writer *writer;
     wall_ms_t created_wall_ms, now_wall_ms;
-    json_t *object;  /* The PipelineRun. */
-    json_t *states;  /* Step states, by name. */
-    json_t *outputs; /* Outputs of the succeeded steps, by name. */
+    const struct kube_pipeline_run *object;
+    struct step *steps;
+    size_t steps_count;
+    json_t *phases, *outputs; /* Of the finished steps, by name. */
 };
 
-static void set_time(json_t *object, const char *key, wall_ms_t wall_ms)
+static json_t *time_json(wall_ms_t wall_ms)
 {
     char text[TIMESTAMP_TEXT_BYTES_MAX];
-    (void)json_object_set_new(object, key, json_string(timestamp_format(wall_ms, text)));
+    return json_string(timestamp_format(wall_ms, text));
 }
 
-static bool is_phase(const json_t *state, const char *phase)
+static bool has_ended(const struct step *step)
 {
-    return strcmp(field_text(state, "phase"), phase) == 0;
+    return step->state->phase != KUBE_STEP_PHASE_WAITING &&
+           step->state->phase != KUBE_STEP_PHASE_RUNNING;
 }
 
-static bool has_ended(const json_t *state)
+/* Sets these fields in the step's state. Takes ownership of `fields`. */
+static void patch_step(struct step *step, json_t *fields)
 {
-    return !is_phase(state, WAITING) && !is_phase(state, RUNNING);
+    json_auto_t *state = step->state->is_set ? slice_parse(step->state->json) : json_object();
+    (void)json_object_update_new(state, fields);
+    kube_free(step->state);
+    step->state = kube_decode_tree(&kube_pipeline_step_status_layout, state);
 }
 
-static void __attribute__((format(printf, 3, 4))) end_step(json_t *state, const char *phase,
+static void __attribute__((format(printf, 3, 4))) end_step(struct step *step, const char *phase,
                                                            const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    (void)json_object_set_new(state, "phase", json_string(phase));
-    (void)json_object_set_new(state, "message", json_vsprintf(format, arguments));
+    patch_step(step, json_pack("{s:s, s:o*}", "phase", phase, "message",
+                               json_vsprintf(format, arguments)));
     va_end(arguments);
 }
 
 /* ---- A step's Job */
 
-static bool find_job(const struct run *run, const json_t *step, struct model_key *ret_key,
+static bool find_job(const struct run *run, struct step *step, struct model_key *ret_key,
                      const struct store_object **ret_object)
 {
     char name[MODEL_NAME_CHARS_MAX + 1], text[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(name, sizeof(name), "%s-%s", run->key.name, field_text(step, "name"));
+    (void)snprintf(name, sizeof(name), "%s-%s", run->key.name, step->spec->name);
     if (!model_key_set(ret_key, MODEL_KIND_JOB, run->key.namespace_name, name))
         return false;
     *ret_object = store_object(run->store, model_key_format(ret_key, text));
@@ -98,12 +102,12 @@ static enum holder holder_of(const struct run *run, const struct store_object *j
 
 /* Writes the step's Job, or returns an error if it is invalid. Takes ownership of `job`, or builds
  * it if NULL. */
-static int write_job(const struct run *run, const json_t *step, json_t *job, struct error *error)
+static int write_job(const struct run *run, struct step *step, json_t *job, struct error *error)
 {
     char *body = NULL;
     size_t size_bytes = 0;
     if (job == NULL)
-        job = model_pipeline_job(run->object, step, run->outputs, error);
+        job = model_pipeline_job(run->object, step->spec, run->outputs, error);
     if (job == NULL)
         return -1;
     /* A substituted value may have made the Job invalid. */
@@ -118,116 +122,108 @@ static int write_job(const struct run *run, const json_t *step, json_t *job, str
 
 /* ---- Steps */
 
-static bool is_due(const struct run *run, const json_t *step, json_t *state)
+static bool is_due(const struct run *run, struct step *step)
 {
     bool due = true;
-    JSON_ARRAY_FOREACH (item, json_object_get(step, "after")) {
-        const char *name = json_text(item);
-        const json_t *other = json_object_get(run->states, name);
-        if (is_phase(other, FAILED) || is_phase(other, SKIPPED)) {
-            end_step(state, SKIPPED, "step %s %s", name,
-                     is_phase(other, FAILED) ? "failed" : "was skipped");
+    KUBE_FOREACH (name, step->spec->after) {
+        const json_int_t phase = json_integer_value(json_object_get(run->phases, name));
+        if (phase == KUBE_STEP_PHASE_FAILED || phase == KUBE_STEP_PHASE_SKIPPED) {
+            end_step(step, "Skipped", "step %s %s", name,
+                     phase == KUBE_STEP_PHASE_FAILED ? "failed" : "was skipped");
             return false;
         }
-        due = due && is_phase(other, SUCCEEDED);
+        due = due && phase == KUBE_STEP_PHASE_SUCCEEDED;
     }
     return due;
 }
 
 /* Returns true if an earlier run has done the same work, and copies its result. */
-static bool try_reuse(const struct run *run, const json_t *step, const json_t *job, json_t *state)
+static bool try_reuse(const struct run *run, struct step *step, const json_t *job)
 {
     char digest[MODEL_STEP_DIGEST_CHARS + 1];
-    if (!json_is_true(json_object_get(step, "reuse")))
+    if (!step->spec->reuse)
         return false;
-    model_pipeline_digest(job, field_text(run->object, "spec.pipeline"), digest);
-    (void)json_object_set_new(state, "digest", json_string(digest));
-    if (json_is_true(field_at(run->object, "spec.fresh")) ||
-        !reuse_step(run->store, &run->key, digest, state))
+    model_pipeline_digest(job, run->object->spec->pipeline, digest);
+    patch_step(step, json_pack("{s:s}", "digest", digest));
+    json_t *reused = run->object->spec->fresh ? NULL : reuse_step(run->store, &run->key, digest);
+    if (reused == NULL)
         return false;
-    set_time(state, "startTime", run->now_wall_ms);
-    set_time(state, "completionTime", run->now_wall_ms);
-    json_t *outputs = json_object_get(state, "outputs");
-    (void)json_object_set_new(run->outputs, field_text(step, "name"),
-                              outputs != NULL ? json_incref(outputs) : json_object());
+    field_set_time(reused, "startTime", run->now_wall_ms);
+    field_set_time(reused, "completionTime", run->now_wall_ms);
+    patch_step(step, reused);
     return true;
 }
 
-static void run_step(const struct run *run, const json_t *step, const char *job_name, json_t *state)
+static void run_step(const struct run *run, struct step *step, const char *job_name)
 {
     struct error error = ERROR_INIT;
-    json_t *job = model_pipeline_job(run->object, step, run->outputs, &error);
-    if (job != NULL && try_reuse(run, step, job, state)) {
+    json_t *job = model_pipeline_job(run->object, step->spec, run->outputs, &error);
+    if (job != NULL && try_reuse(run, step, job)) {
         json_decref(job);
         return;
     }
     if (job == NULL || write_job(run, step, job, &error) < 0) {
-        end_step(state, FAILED, "%s", error.message);
+        end_step(step, "Failed", "%s", error.message);
         return;
     }
-    (void)json_object_set_new(state, "phase", json_string(RUNNING));
-    (void)json_object_set_new(state, "job", json_string(job_name));
-    set_time(state, "startTime", run->now_wall_ms);
+    patch_step(step, json_pack("{s:s, s:s, s:o}", "phase", "Running", "job", job_name, "startTime",
+                               time_json(run->now_wall_ms)));
 }
 
-static void begin_step(const struct run *run, const json_t *step, json_t *state)
+static void begin_step(const struct run *run, struct step *step)
 {
     struct error error = ERROR_INIT;
     struct model_key key;
     const struct store_object *job = NULL;
     bool wanted = false;
-    if (!is_due(run, step, state) || !find_job(run, step, &key, &job))
+    if (!is_due(run, step) || !find_job(run, step, &key, &job))
         return;
     enum holder holder = holder_of(run, job);
-    if (model_pipeline_should_run(run->object, step, run->outputs, &wanted, &error) < 0) {
-        end_step(state, FAILED, "%s", error.message);
+    if (model_pipeline_should_run(run->object, step->spec, run->outputs, &wanted, &error) < 0) {
+        end_step(step, "Failed", "%s", error.message);
     } else if (!wanted) {
-        end_step(state, SKIPPED, "condition is false: %s", field_text(step, "when"));
+        end_step(step, "Skipped", "condition is false: %s", step->spec->when);
     } else if (holder == HOLDER_OTHER) {
-        end_step(state, FAILED, "a Job named %s already exists", key.name);
+        end_step(step, "Failed", "a Job named %s already exists", key.name);
         /* Otherwise wait for the earlier run's Job to be deleted. */
     } else if (holder != HOLDER_FORMER_RUN) {
-        run_step(run, step, key.name, state);
+        run_step(run, step, key.name);
     }
 }
 
-/* Returns the step's outputs. For a parameter grid, returns those of the best combination and
- * stores all results in `state`. */
-static json_t *outputs_of(const json_t *step, json_t *state, const json_t *progress)
+/* Returns the step's outputs. For a parameter grid, returns those of the best combination, or NULL,
+ * and stores all results in the step's state. */
+static json_t *outputs_of(struct step *step, const struct kube_job_progress *progress)
 {
-    const json_t *grid = json_object_get(step, "grid"), *best = json_object_get(step, "best");
+    json_auto_t *grid = slice_parse(step->spec->grid);
     struct error error = ERROR_INIT;
     if (grid == NULL)
-        return model_pipeline_outputs(field_text(progress, "message"));
-    json_t *results = model_grid_results(grid, json_object_get(progress, "messages"));
-    json_t *found = best != NULL ? model_grid_best(best, results, &error) : NULL;
-    (void)json_object_set_new(state, "results", results);
+        return model_pipeline_outputs(progress->message);
+    json_auto_t *results = model_grid_results(grid, &progress->messages);
+    json_t *found =
+        step->spec->best->is_set ? model_grid_best(step->spec->best, results, &error) : NULL;
+    patch_step(step, json_pack("{s:O}", "results", results));
     if (error.code != ERROR_NONE)
-        end_step(state, FAILED, "%s", error.message);
-    return found != NULL ? json_incref(found) : json_object();
+        end_step(step, "Failed", "%s", error.message);
+    return json_incref(found);
 }
 
-static void note_end(const struct run *run, const json_t *step, json_t *state,
-                     const json_t *progress)
+static void note_end(struct step *step, const struct kube_job_progress *progress)
 {
-    const char *message = field_text(progress, "message");
-    bool complete = strcmp(field_text(progress, "result"), "Complete") == 0;
-    set_time(state, "completionTime", (wall_ms_t)field_number(progress, "ended", 0));
-    if (json_object_get(progress, "images") != NULL)
-        (void)json_object_set(state, "images", json_object_get(progress, "images"));
-    if (complete) {
-        (void)json_object_set_new(state, "phase", json_string(SUCCEEDED));
-        json_t *outputs = outputs_of(step, state, progress);
-        if (json_object_size(outputs) > 0)
-            (void)json_object_set(state, "outputs", outputs);
-        (void)json_object_set_new(run->outputs, field_text(step, "name"), outputs);
-    } else {
-        end_step(state, FAILED, "%s",
-                 message[0] != '\0' ? message : field_text(progress, "result"));
+    patch_step(step, json_pack("{s:s, s:o, s:o*}", "phase", "Succeeded", "completionTime",
+                               time_json(progress->ended_wall_ms), "images",
+                               slice_parse(progress->images)));
+    if (strcmp(progress->result, "Complete") != 0) {
+        end_step(step, "Failed", "%s",
+                 progress->message[0] != '\0' ? progress->message : progress->result);
+        return;
     }
+    json_auto_t *outputs = outputs_of(step, progress);
+    if (json_object_size(outputs) > 0)
+        patch_step(step, json_pack("{s:O}", "outputs", outputs));
 }
 
-static void follow_step(const struct run *run, const json_t *step, json_t *state)
+static void follow_step(const struct run *run, struct step *step)
 {
     struct error error = ERROR_INIT;
     struct model_key key;
@@ -236,77 +232,74 @@ static void follow_step(const struct run *run, const json_t *step, json_t *state
         return;
     if (job == NULL) { /* The step's Job is missing, so start the step again. */
         if (write_job(run, step, NULL, &error) < 0)
-            end_step(state, FAILED, "%s", error.message);
+            end_step(step, "Failed", "%s", error.message);
         return;
     }
-    json_auto_t *progress = job_progress(run->store, &key, job->uid);
-    if (field_number(progress, "ended", 0) > 0)
-        note_end(run, step, state, progress);
+    const struct kube_job_progress *progress = KUBE_OF(
+        job_progress, progress_of_object(run->store, MODEL_KIND_JOBPROGRESS, &key, job->uid));
+    if (progress->ended_wall_ms > 0)
+        note_end(step, progress);
+}
+
+/* Returns true if the step has finished, and shows its result to the other steps. */
+static bool publish_end(const struct run *run, const struct step *step)
+{
+    if (!has_ended(step))
+        return false;
+    (void)json_object_set_new(run->phases, step->spec->name, json_integer(step->state->phase));
+    (void)json_object_set_new(run->outputs, step->spec->name,
+                              model_pairs_json(&step->state->outputs));
+    return true;
 }
 
 /* Advances a step. Returns true if it has just finished, which may unblock others. */
-static bool advance(const struct run *run, const json_t *step)
+static bool advance(const struct run *run, struct step *step)
 {
-    json_t *state = json_object_get(run->states, field_text(step, "name"));
-    if (has_ended(state) || object_writer_is_spent(run->writer))
+    if (has_ended(step) || object_writer_is_spent(run->writer))
         return false;
-    if (is_phase(state, WAITING))
-        begin_step(run, step, state);
+    if (step->state->phase == KUBE_STEP_PHASE_WAITING)
+        begin_step(run, step);
     else
-        follow_step(run, step, state);
-    return has_ended(state);
+        follow_step(run, step);
+    return publish_end(run, step);
 }
 
 /* ---- The progress object */
 
-static void read_states(struct run *run, const json_t *status)
+static void read_states(struct run *run, const struct kube_pipeline_run_status *status)
 {
-    JSON_ARRAY_FOREACH (step, field_at(run->object, "spec.steps")) {
-        const char *name = field_text(step, "name");
-        json_t *known = field_find(json_object_get(status, "steps"), "name", name);
-        json_t *state = known != NULL ? json_deep_copy(known)
-                                      : json_pack("{s:s, s:s}", "name", name, "phase", WAITING);
-        if (json_object_get(state, "outputs") != NULL)
-            (void)json_object_set(run->outputs, name, json_object_get(state, "outputs"));
-        (void)json_object_set_new(run->states, name, state);
+    KUBE_FOREACH (spec, run->object->spec->steps) {
+        const struct kube_pipeline_step_status *known = KUBE_FIND(status->steps, name, spec->name);
+        struct step *step = &run->steps[run->steps_count++];
+        *step = (struct step){spec, KUBE_DECODE(pipeline_step_status,
+                                                known != NULL ? known->json : (struct bytes){0})};
+        if (known == NULL)
+            patch_step(step, json_pack("{s:s, s:s}", "name", spec->name, "phase", "Waiting"));
+        (void)publish_end(run, step);
     }
-}
-
-static const json_t *first_failed(const json_t *steps)
-{
-    JSON_ARRAY_FOREACH (step, steps)
-        if (is_phase(step, FAILED))
-            return step;
-    return NULL;
 }
 
 static json_t *status_of(const struct run *run)
 {
-    const json_t *wanted = field_at(run->object, "spec.steps");
-    json_t *status = json_object(), *steps = json_array();
+    json_t *steps = json_array(), *failure = NULL;
     bool ended = true;
-    JSON_ARRAY_FOREACH (item, wanted) {
-        json_t *state = json_object_get(run->states, field_text(item, "name"));
-        (void)json_array_append(steps, state);
-        ended = ended && has_ended(state);
+    for (size_t i = 0; i < run->steps_count; i++) {
+        const struct kube_pipeline_step_status *state = run->steps[i].state;
+        (void)json_array_append_new(steps, slice_parse(state->json));
+        ended = ended && has_ended(&run->steps[i]);
+        if (failure == NULL && state->phase == KUBE_STEP_PHASE_FAILED)
+            failure = json_sprintf("step %s failed: %s", state->name, state->message);
     }
-    const json_t *failed = first_failed(steps);
-    set_time(status, "startTime", run->created_wall_ms);
-    if (failed != NULL)
-        (void)json_object_set_new(status, "message",
-                                  json_sprintf("step %s failed: %s", field_text(failed, "name"),
-                                               field_text(failed, "message")));
+    const char *result = failure != NULL ? "Failed" : "Succeeded";
+    json_t *status =
+        json_pack("{s:s, s:o, s:o*, s:o}", "phase", ended ? result : "Running", "startTime",
+                  time_json(run->created_wall_ms), "message", failure, "steps", steps);
     if (ended) {
-        set_time(status, "completionTime", run->now_wall_ms);
-        (void)status_condition(status, failed != NULL ? "Failed" : "Complete", true,
-                               failed != NULL ? "StepFailed" : "StepsCompleted",
-                               field_text(status, "message"), run->now_wall_ms);
+        field_set_time(status, "completionTime", run->now_wall_ms);
+        (void)status_condition(status, failure != NULL ? "Failed" : "Complete", true,
+                               failure != NULL ? "StepFailed" : "StepsCompleted",
+                               json_text(failure), run->now_wall_ms);
     }
-    (void)json_object_set_new(status, "phase",
-                              json_string(!ended           ? RUNNING
-                                          : failed != NULL ? FAILED
-                                                           : SUCCEEDED));
-    (void)json_object_set_new(status, "steps", steps);
     return status;
 }
 
@@ -325,46 +318,41 @@ static void write_status(const struct run *run, json_t *status)
 }
 
 /* Advances all steps and writes the status. Returns when to reconcile again. */
-static boot_ms_t advance_run(const struct run *run, struct instant now)
+static boot_ms_t advance_run(struct run run, const struct kube_pipeline_run_status *before,
+                             struct instant now)
 {
-    const json_t *steps = field_at(run->object, "spec.steps");
+    json_auto_t *phases = json_object(), *outputs = json_object();
+    MEM_AUTO struct step *steps = MEM_NEW_ARRAY(struct step, run.object->spec->steps.count + 1);
+    run.phases = phases;
+    run.outputs = outputs;
+    run.steps = steps;
+    read_states(&run, before);
     for (bool again = true; again;) { /* Repeats at most once per finished step. */
         again = false;
-        JSON_ARRAY_FOREACH (step, steps)
-            again = advance(run, step) || again;
+        for (size_t i = 0; i < run.steps_count; i++)
+            again = advance(&run, &steps[i]) || again;
     }
-    bool is_spent = object_writer_is_spent(run->writer);
-    json_t *status = status_of(run);
-    bool tracked = json_object_get(status, "completionTime") != NULL &&
-                   model_mlflow_due(run->object, status) != MODEL_MLFLOW_NEVER;
-    reuse_own_files(run->store, run->writer, &run->key, run->uid, status);
-    write_status(run, status);
+    bool is_spent = object_writer_is_spent(run.writer);
+    json_t *document = status_of(&run);
+    KUBE_LOCAL_TREE(pipeline_run_status, status, document);
+    bool tracked = status->completion_time_wall_ms != 0 &&
+                   model_mlflow_due(run.object, status) != MODEL_MLFLOW_NEVER;
+    reuse_own_files(run.store, run.writer, &run.key, run.uid, status);
+    write_status(&run, document);
+    for (size_t i = 0; i < run.steps_count; i++)
+        kube_free(steps[i].state);
     return tracked || is_spent ? now.boot_ms + 1 : now.boot_ms + POLL_MS;
-}
-
-static json_t *read_json(const struct store_object *object)
-{
-    return object == NULL ? NULL : model_body_parse(object->body);
-}
-
-json_t *pipelinerun_progress(const struct store *store, const struct model_key *run,
-                             const uint8_t uid[static 16])
-{
-    struct model_key key = *run;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, uid);
-    json_auto_t *progress = read_json(store_object(store, model_key_format(&key, text)));
-    return json_incref(json_object_get(progress, "status"));
 }
 
 /* Deletes a finished run whose TTL has expired. Returns when to check again. */
 static boot_ms_t expire(const struct object_view *view, const struct object_writer *writer,
-                        const json_t *status, int64_t ttl_seconds)
+                        wall_ms_t ended_wall_ms)
 {
-    wall_ms_t over_wall_ms = 0;
-    if (ttl_seconds < 0 || !timestamp_parse(field_text(status, "completionTime"), &over_wall_ms))
+    const struct kube_pipeline_run_spec *spec = KUBE_OF(pipeline_run, view->object)->spec;
+    const wall_ms_t over_wall_ms =
+        ended_wall_ms + (uint64_t)spec->ttl_seconds_after_finished * 1000;
+    if (!spec->has_ttl_seconds_after_finished)
         return BOOT_MS_NEVER;
-    over_wall_ms += (uint64_t)ttl_seconds * 1000;
     if (over_wall_ms > view->now.wall_ms)
         return view->now.boot_ms + (over_wall_ms - view->now.wall_ms);
     object_expire(writer);
@@ -372,15 +360,15 @@ static boot_ms_t expire(const struct object_view *view, const struct object_writ
 }
 
 /* Reports a finished run to its MLflow server when due. Returns when to check again. */
-static boot_ms_t track(const struct run *run, json_t *status, struct instant now)
+static boot_ms_t track(const struct run *run, const struct kube_pipeline_run_status *status,
+                       struct instant now)
 {
     wall_ms_t due_wall_ms = model_mlflow_due(run->object, status);
     if (due_wall_ms == MODEL_MLFLOW_NEVER)
         return BOOT_MS_NEVER;
     if (due_wall_ms > now.wall_ms)
         return now.boot_ms + (due_wall_ms - now.wall_ms);
-    model_mlflow_begin(status, now.wall_ms);
-    write_status(run, json_incref(status));
+    write_status(run, model_mlflow_begin(status, now.wall_ms));
     object_track(run->writer);
     return now.boot_ms + MODEL_MLFLOW_SENDING_MS;
 }
@@ -391,28 +379,20 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
                       .writer = writer,
                       .created_wall_ms = view->object->created_wall_ms,
                       .now_wall_ms = view->now.wall_ms};
-    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     if (!model_key_parse(view->object->key, &run.key))
         return BOOT_MS_NEVER;
     memcpy(run.uid, view->object->uid, sizeof(run.uid));
-    run.object = read_json(view->object);
-    json_auto_t *before = pipelinerun_progress(view->store, &run.key, run.uid);
-    if (json_object_get(before, "completionTime") == NULL) {
-        run.states = json_object();
-        run.outputs = json_object();
-        read_states(&run, before);
-        next_boot_ms = advance_run(&run, view->now);
-        json_decref(run.states);
-        json_decref(run.outputs);
-    } else {
-        reuse_own_files(view->store, writer, &run.key, run.uid, before);
-        next_boot_ms = track(&run, before, view->now);
-        if (next_boot_ms == BOOT_MS_NEVER)
-            next_boot_ms = expire(view, writer, before,
-                                  field_number(run.object, "spec.ttlSecondsAfterFinished", -1));
-    }
-    json_decref(run.object);
-    return next_boot_ms;
+    run.object = KUBE_OF(pipeline_run, view->object);
+    const struct store_object *progress =
+        progress_of_object(view->store, MODEL_KIND_PIPELINERUNPROGRESS, &run.key, run.uid);
+    const struct kube_pipeline_run_status *before =
+        KUBE_OF(pipeline_run_progress, progress)->status;
+    const wall_ms_t ended_wall_ms = before->completion_time_wall_ms;
+    if (ended_wall_ms == 0)
+        return advance_run(run, before, view->now);
+    reuse_own_files(view->store, writer, &run.key, run.uid, before);
+    const boot_ms_t next_boot_ms = track(&run, before, view->now);
+    return next_boot_ms != BOOT_MS_NEVER ? next_boot_ms : expire(view, writer, ended_wall_ms);
 }
 
 const struct object_controller object_controller_pipelinerun = {.kind = &model_kind_pipelinerun,

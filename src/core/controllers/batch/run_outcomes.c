@@ -5,10 +5,9 @@
 
 #include "base/minmax.h"
 #include "kinds/job.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/failure_record.h"
 #include "model/object/owner.h"
+#include "store/count.h"
 
 #define OUTCOME_MINUTE_MS 60000
 /* How far the next scheduled time is searched. */
@@ -22,16 +21,9 @@
 /* ALERTS_RECEIVER_PREFIX, whose module depends on this one. */
 #define RECEIVER_KEY_PREFIX "alerts.shoal.dev//receiver."
 
-static json_t *outcomes_record(const struct store *store, const char *key)
-{
-    const struct store_object *object = store_object(store, key);
-    return object != NULL ? model_body_parse(object->body) : NULL;
-}
-
 /* Ignores a time that a wrong clock has left, because no run could ever follow it. */
-static wall_ms_t past_time_in(const json_t *record, const char *name, wall_ms_t now_wall_ms)
+static wall_ms_t past_time(wall_ms_t wall_ms, wall_ms_t now_wall_ms)
 {
-    const wall_ms_t wall_ms = (wall_ms_t)field_number(record, name, 0);
     return hlc_is_future(wall_ms, now_wall_ms) ? 0 : wall_ms;
 }
 
@@ -39,18 +31,19 @@ void run_outcomes_read(const struct object_view *view, struct run_outcomes *ret_
 {
     const wall_ms_t now_wall_ms = view->now.wall_ms;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *record =
-        outcomes_record(view->store, model_failure_key(view->object->key, view->object->uid, key));
-    *ret_outcomes =
-        (struct run_outcomes){.now_wall_ms = now_wall_ms,
-                              .edited_wall_ms = view->object->version.hlc >> 16,
-                              .succeeded_wall_ms = past_time_in(record, "succeeded", now_wall_ms),
-                              .failed_wall_ms = past_time_in(record, "failed", now_wall_ms),
-                              .due_wall_ms = past_time_in(record, "due", now_wall_ms),
-                              .duration_ms = (uint64_t)field_number(record, "duration", 0)};
+    const struct kube_failure_record *record = KUBE_OF(
+        failure_record,
+        store_object(view->store, model_failure_key(view->object->key, view->object->uid, key)));
+    *ret_outcomes = (struct run_outcomes){
+        .now_wall_ms = now_wall_ms,
+        .edited_wall_ms = view->object->version.hlc >> 16,
+        .succeeded_wall_ms = past_time(record->succeeded_wall_ms, now_wall_ms),
+        .failed_wall_ms = past_time(record->failed_wall_ms, now_wall_ms),
+        .due_wall_ms = past_time(record->due_wall_ms, now_wall_ms),
+        .duration_ms = record->duration_ms};
     memcpy(ret_outcomes->key, key, sizeof(key));
     (void)snprintf(ret_outcomes->failed_run, sizeof(ret_outcomes->failed_run), "%s",
-                   field_text(record, "failedRun"));
+                   record->failed_run);
 }
 
 void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object *run,
@@ -84,22 +77,23 @@ static wall_ms_t find_due(const struct run_outcomes *outcomes,
 /* A run gets until the next scheduled time. It gets longer if the last success or its deadline show
  * that it needs to. */
 static wall_ms_t find_overdue(const struct run_outcomes *outcomes, wall_ms_t due_wall_ms,
-                              const struct model_schedule *schedule, const json_t *spec)
+                              const struct model_schedule *schedule,
+                              const struct kube_cron_job_spec *spec)
 {
     const uint64_t due_minute = due_wall_ms / OUTCOME_MINUTE_MS;
     const uint64_t until_minute = due_minute + PERIOD_MINUTES_MAX;
     const uint64_t next_minute = model_schedule_first(schedule, due_minute, until_minute);
-    const uint64_t deadline_s = min_u64(
-        (uint64_t)field_number(spec, "jobTemplate.spec.activeDeadlineSeconds", 0), UINT32_MAX);
+    const uint64_t deadline_s = spec->job_template->spec->active_deadline_seconds;
     return max_u64((next_minute != 0 ? next_minute : until_minute) * OUTCOME_MINUTE_MS,
                    due_wall_ms + max_u64(2 * outcomes->duration_ms, deadline_s * 1000)) +
            OVERDUE_GRACE_MS;
 }
 
 void run_outcomes_write(const struct run_outcomes *outcomes, const struct object_writer *writer,
-                        const struct model_schedule *schedule, const json_t *spec)
+                        const struct model_schedule *schedule,
+                        const struct kube_cron_job_spec *spec)
 {
-    const wall_ms_t due_wall_ms = field_true(spec, "suspend") ? 0 : find_due(outcomes, schedule);
+    const wall_ms_t due_wall_ms = spec->suspend ? 0 : find_due(outcomes, schedule);
     const wall_ms_t overdue_wall_ms =
         due_wall_ms != 0 ? find_overdue(outcomes, due_wall_ms, schedule, spec) : 0;
     if (due_wall_ms == 0 && outcomes->due_wall_ms == 0 && outcomes->succeeded_wall_ms == 0 &&
@@ -113,21 +107,12 @@ void run_outcomes_write(const struct run_outcomes *outcomes, const struct object
     object_write(writer, model_failure_document(outcomes->key, fields), false);
 }
 
-static bool note_receiver(void *context, const struct store_object *receiver)
-{
-    (void)receiver;
-    *(bool *)context = true;
-    return false;
-}
-
 /* Without a schedule, only the Job itself shows that it has failed. */
 static bool awaits_alert(const struct object_view *view, wall_ms_t ended_wall_ms)
 {
-    bool has_receiver = false;
-    if (view->now.wall_ms < ended_wall_ms + ALERT_WAIT_MS &&
-        strcmp(view->workload->progress.result, RESULT_COMPLETE) != 0)
-        store_each_object(view->store, RECEIVER_KEY_PREFIX, note_receiver, &has_receiver);
-    return has_receiver;
+    return view->now.wall_ms < ended_wall_ms + ALERT_WAIT_MS &&
+           strcmp(view->workload->progress.result, RESULT_COMPLETE) != 0 &&
+           store_count_objects(view->store, RECEIVER_KEY_PREFIX, 1) > 0;
 }
 
 bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms)
@@ -138,9 +123,9 @@ bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms)
         model_owners_of(view->object->body, owners) > 0 ? model_key_kind(owners[0].key) : NULL;
     if (kind == NULL || !kind->has_indirect_pods)
         return awaits_alert(view, ended_wall_ms);
-    json_auto_t *record =
-        outcomes_record(view->store, model_failure_key(owners[0].key, owners[0].uid, key));
+    const struct kube_failure_record *record =
+        KUBE_OF(failure_record,
+                store_object(view->store, model_failure_key(owners[0].key, owners[0].uid, key)));
     return view->now.wall_ms < ended_wall_ms + OUTCOME_WAIT_MS_MAX &&
-           (wall_ms_t)field_number(record, "succeeded", 0) < ended_wall_ms &&
-           (wall_ms_t)field_number(record, "failed", 0) < ended_wall_ms;
+           record->succeeded_wall_ms < ended_wall_ms && record->failed_wall_ms < ended_wall_ms;
 }

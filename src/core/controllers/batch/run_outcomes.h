@@ -22,7 +22,8 @@ void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object 
                        bool has_succeeded, wall_ms_t ended_wall_ms);
 /* `spec` is that of the CronJob or Pipeline. */
 void run_outcomes_write(const struct run_outcomes *outcomes, const struct object_writer *writer,
-                        const struct model_schedule *schedule, const json_t *spec);
+                        const struct model_schedule *schedule,
+                        const struct kube_cron_job_spec *spec);
 /* Returns true if the Job that is being reconciled must not be deleted yet, because its CronJob has
  * not recorded that it ended, or because it has none and its failure is about to cause an alert. */
 bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms);

@@ -5,39 +5,9 @@
 
 #include "base/bytes.h"
 #include "control_internal.h"
-#include "model/encoding/json_parser.h"
-#include "model/object/owner.h"
 #include "model/pipeline/grid.h"
 #include "objects/object_controller.h"
-
-struct ending {
-    enum wire_assignment_state state;
-    wall_ms_t created_wall_ms;
-    uint64_t node; /* The node of the last pod; 0 if no pod was found. */
-    uint8_t pod_uid[16];
-};
-
-json_t *job_progress(const struct store *store, const struct model_key *job,
-                     const uint8_t uid[static 16])
-{
-    struct model_key key = *job;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, uid);
-    const struct store_object *object = store_object(store, model_key_format(&key, text));
-    return object == NULL ? NULL : model_body_parse(object->body);
-}
-
-static bool note_newest(void *context, const struct store_assignment_brief *assignment)
-{
-    struct ending *ending = context;
-    if (assignment->state != ending->state ||
-        (ending->node != 0 && assignment->created_wall_ms <= ending->created_wall_ms))
-        return true;
-    ending->created_wall_ms = assignment->created_wall_ms;
-    ending->node = assignment->node;
-    memcpy(ending->pod_uid, assignment->pod_uid, sizeof(ending->pod_uid));
-    return true;
-}
+#include "state/progress_records.h"
 
 /* On success, appends the containers' termination messages. On failure, appends the first failed
  * container's reason, as in "Error (exit code 3): no such file". */
@@ -65,21 +35,15 @@ static void describe(const struct wire_assignment *assignment, bool succeeded, s
 
 /* ---- Messages per index */
 
-struct results {
-    const struct store *store;
-    json_t *messages; /* Keyed by the index as a string. */
-};
-
-static bool note_message(void *context, const struct store_assignment_brief *brief)
+static void note_message(const struct store *store, json_t *messages,
+                         const struct store_assignment_brief *brief)
 {
-    struct results *results = context;
     const struct wire_assignment *assignment = NULL;
     buf_auto_t message = {.limit_bytes = MODEL_GRID_OUTPUTS_BYTES_MAX};
     char index[12];
     (void)snprintf(index, sizeof(index), "%u", brief->ordinal);
-    if (brief->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-        json_object_get(results->messages, index) == NULL)
-        assignment = store_assignment(results->store, brief->node, brief->pod_uid);
+    if (brief->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && json_object_get(messages, index) == NULL)
+        assignment = store_assignment(store, brief->node, brief->pod_uid);
     if (assignment != NULL)
         describe(assignment, true, &message);
     /* Truncate an overlong message to whole lines. */
@@ -87,20 +51,18 @@ static bool note_message(void *context, const struct store_assignment_brief *bri
            message.data[message.size_bytes - 1] != '\n')
         message.data[--message.size_bytes] = '\0';
     if (message.size_bytes > 0)
-        (void)json_object_set_new(results->messages, index, json_string(buf_text(&message)));
-    return true;
+        (void)json_object_set_new(messages, index, json_string(buf_text(&message)));
 }
 
 void termination_write_all(const struct store *store, const struct model_key *job,
                            const uint8_t uid[static 16], json_t *document)
 {
-    json_auto_t *before = job_progress(store, job, uid);
-    json_t *known = json_object_get(before, "messages");
-    struct results results = {.store = store,
-                              .messages = known != NULL ? json_incref(known) : json_object()};
-    store_each_assignment_brief_of(store, uid, note_message, &results);
-    store_each_stale_assignment_brief_of(store, uid, note_message, &results);
-    (void)json_object_set_new(document, "messages", results.messages);
+    const struct store_object *before = progress_of_object(store, MODEL_KIND_JOBPROGRESS, job, uid);
+    json_t *messages = model_pairs_json(&KUBE_OF(job_progress, before)->messages);
+    for (int stale = 0; stale < 2; stale++)
+        STORE_BRIEFS_FOREACH (brief, store, .workload_uid = uid, .is_stale = stale)
+            note_message(store, messages, brief);
+    (void)json_object_set_new(document, "messages", messages);
 }
 
 /* ---- The last pod */
@@ -108,13 +70,17 @@ void termination_write_all(const struct store *store, const struct model_key *jo
 void termination_write_last(const struct store *store, const uint8_t workload_uid[static 16],
                             bool succeeded, json_t *document)
 {
-    struct ending ending = {.state = succeeded ? WIRE_ASSIGNMENT_STATE_SUCCEEDED
-                                               : WIRE_ASSIGNMENT_STATE_FAILED};
+    const enum wire_assignment_state state =
+        succeeded ? WIRE_ASSIGNMENT_STATE_SUCCEEDED : WIRE_ASSIGNMENT_STATE_FAILED;
+    struct store_assignment_brief last = {.node = 0};
     buf_auto_t message = BUF_INIT;
-    store_each_assignment_brief_of(store, workload_uid, note_newest, &ending);
-    store_each_stale_assignment_brief_of(store, workload_uid, note_newest, &ending);
+    for (int stale = 0; stale < 2; stale++)
+        STORE_BRIEFS_FOREACH (brief, store, .workload_uid = workload_uid, .is_stale = stale)
+            if (brief->state == state &&
+                (last.node == 0 || brief->created_wall_ms > last.created_wall_ms))
+                last = *brief;
     const struct wire_assignment *assignment =
-        ending.node != 0 ? store_assignment(store, ending.node, ending.pod_uid) : NULL;
+        last.node != 0 ? store_assignment(store, last.node, last.pod_uid) : NULL;
     if (assignment == NULL)
         return;
     json_t *images = json_array();

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/minmax.h"
 #include "kinds/gang.h"
 #include "kinds/job.h"
@@ -148,13 +149,8 @@ struct job_run job_run_of(const struct workload_view *workload)
 
 static boot_ms_t retry_at(const struct slot_outcome *outcome)
 {
-    uint64_t pause_ms = RETRY_MS;
-    uint32_t count = outcome->failures + outcome->ignored;
-    for (uint32_t i = 1; i < count && pause_ms < RETRY_MS_MAX; i++)
-        pause_ms *= 2;
-    if (count == 0)
-        return 0;
-    return outcome->failed_boot_ms + (pause_ms < RETRY_MS_MAX ? pause_ms : RETRY_MS_MAX);
+    const uint32_t count = outcome->failures + outcome->ignored;
+    return count > 0 ? outcome->failed_boot_ms + backoff_ms(count, RETRY_MS, RETRY_MS_MAX) : 0;
 }
 
 static const char *why_stop(const struct workload_view *workload,

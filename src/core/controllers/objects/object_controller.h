@@ -93,16 +93,6 @@ struct object_controller {
     boot_ms_t (*reconcile)(const struct object_view *view, const struct object_writer *writer);
 };
 
-/* Returns a new reference to a Job's progress, or NULL if there is none yet. It has "started" and
- * "ended" (ms), "result" ("" while running, "Complete", or the failure reason), and the last pod's
- * "message" and "images". */
-json_t *job_progress(const struct store *store, const struct model_key *job,
-                     const uint8_t uid[static 16]);
-
-/* Like `job_progress`, but returns the status of a PipelineRun. */
-json_t *pipelinerun_progress(const struct store *store, const struct model_key *run,
-                             const uint8_t uid[static 16]);
-
 /* Adds "message" and "images" to a Job's progress (batch/termination_messages.c). */
 void termination_write_last(const struct store *store, const uint8_t workload_uid[static 16],
                             bool succeeded, json_t *document);

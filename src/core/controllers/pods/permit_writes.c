@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "control_internal.h"
-#include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "status/permits.h"
 #include "writes/writer.h"
@@ -25,9 +24,9 @@ bool permit_write(const struct reconcile_context *ctx, const struct control_work
                   struct permit *permit)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    json_t *fields =
-        json_pack("{s:I, s:o, s:s}", "step", (json_int_t)(permit->step + 1), "holder",
-                  node_json(permit->holder), "result", field_text(permit->status, "phase"));
+    KUBE_LOCAL_TREE(pod_status, status, permit->status);
+    json_t *fields = json_pack("{s:I, s:o, s:s}", "step", (json_int_t)(permit->step + 1), "holder",
+                               node_json(permit->holder), "result", status->phase);
     (void)json_object_set_new(fields, "incarnation",
                               json_integer((json_int_t)ctx->control->config.generation));
     (void)json_object_set_new(fields, "creator", node_json(permit->creator));

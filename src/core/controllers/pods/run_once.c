@@ -44,8 +44,7 @@ static void requeue_after(const struct reconcile_context *ctx, struct control_wo
 static bool has_verdict(const struct store *store, const struct control_workload *workload,
                         uint32_t ordinal)
 {
-    json_auto_t *verdict = verdict_read(store, workload, ordinal);
-    return verdict != NULL;
+    return verdict_read(store, workload, ordinal)->is_set;
 }
 
 static void explain_wait(const struct reconcile_context *ctx, const struct control_pod *pod,
@@ -290,9 +289,9 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
     json_t *status = once_status_recorded(view, workload->uid);
     if (status == NULL)
         status = status_of_lost(view, started, holder, is_removed);
-    verdict_write(
-        ctx, workload, permit->ordinal,
-        json_pack("{s:O, s:o}", "result", json_object_get(status, "phase"), "status", status));
+    KUBE_LOCAL_TREE(pod_status, final, status);
+    verdict_write(ctx, workload, permit->ordinal,
+                  json_pack("{s:s, s:o}", "result", final->phase, "status", status));
 }
 
 bool once_awaits(const struct control_view *view, const struct control_workload *workload,

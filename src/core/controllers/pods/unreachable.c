@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
-#include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "status/permits.h"
 
@@ -20,9 +19,7 @@ bool unreachable_was_deleted(const struct store *store, const struct control_wor
                              uint32_t ordinal, const uint8_t pod_uid[static 16])
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    json_auto_t *verdict = verdict_read(store, workload, ordinal);
-    return verdict != NULL &&
-           strcmp(field_text(verdict, "pod"), model_uid_format(pod_uid, uid)) == 0;
+    return strcmp(verdict_read(store, workload, ordinal)->pod, model_uid_format(pod_uid, uid)) == 0;
 }
 
 bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,

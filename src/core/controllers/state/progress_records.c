@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 
 /* Maximum length of the name prefix, leaving room for a UID and a suffix. */
@@ -23,13 +22,22 @@ bool progress_key_of(const struct control_workload *workload, struct progress_na
     return true;
 }
 
-json_t *progress_read(const struct store *store, const struct control_workload *workload,
-                      struct progress_name name)
+const struct store_object *progress_of_object(const struct store *store, enum model_kind kind,
+                                              const struct model_key *owner,
+                                              const uint8_t uid[static 16])
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key = *owner;
+    model_progress_key(&key, kind, uid);
+    return store_object(store, model_key_format(&key, text));
+}
+
+const struct store_object *progress_read(const struct store *store,
+                                         const struct control_workload *workload,
+                                         struct progress_name name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    const struct store_object *object = progress_key_of(workload, name, &key)
-                                            ? store_object(store, model_key_format(&key, text))
-                                            : NULL;
-    return object != NULL ? model_body_parse(object->body) : NULL;
+    return progress_key_of(workload, name, &key) ? store_object(store, model_key_format(&key, text))
+                                                 : NULL;
 }

@@ -17,8 +17,13 @@ struct progress_name {
 /* Returns false if the workload's key is invalid. */
 bool progress_key_of(const struct control_workload *workload, struct progress_name name,
                      struct model_key *ret_key);
-/* Returns a new reference to the record, or NULL if there is none. */
-json_t *progress_read(const struct store *store, const struct control_workload *workload,
-                      struct progress_name name);
+/* Returns the record of this kind for the object with this key and UID, or NULL. */
+const struct store_object *progress_of_object(const struct store *store, enum model_kind kind,
+                                              const struct model_key *owner,
+                                              const uint8_t uid[static 16]);
+/* Returns the workload's record, or NULL. */
+const struct store_object *progress_read(const struct store *store,
+                                         const struct control_workload *workload,
+                                         struct progress_name name);
 
 #endif

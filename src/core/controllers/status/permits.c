@@ -1,29 +1,29 @@
 #include "status/permits.h"
 
 #include "base/memory.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 
-json_t *verdict_read(const struct store *store, const struct control_workload *workload,
-                     uint32_t ordinal)
+const struct kube_permit *verdict_read(const struct store *store,
+                                       const struct control_workload *workload, uint32_t ordinal)
 {
-    return progress_read(store, workload, (struct progress_name){.ordinal = ordinal});
+    return KUBE_OF(permit,
+                   progress_read(store, workload, (struct progress_name){.ordinal = ordinal}));
 }
 
 /* ---- Permits */
 
-static uint64_t node_in(const json_t *json, const char *name)
+static uint64_t node_in(const char *text)
 {
     uint64_t node = 0;
-    (void)model_node_id_parse(field_text(json, name), SIZE_MAX, &node);
+    (void)model_node_id_parse(text, SIZE_MAX, &node);
     return node;
 }
 
 /* The stored versions of a run-once permit, newest first. */
 struct versions {
     struct permit_version {
-        json_t *json;
+        const struct kube_permit *record;
         uint64_t writer;
     } *items;
     size_t count, capacity;
@@ -34,7 +34,7 @@ static bool note_version(void *context, const struct store_object *object)
     struct versions *versions = context;
     MEM_GROW(versions->items, versions->count, versions->capacity);
     versions->items[versions->count++] =
-        (struct permit_version){model_body_parse(object->body), object->version.node};
+        (struct permit_version){KUBE_OF(permit, object), object->version.node};
     return true;
 }
 
@@ -44,8 +44,7 @@ static bool is_superseded(const struct versions *versions, const struct permit_v
 {
     for (size_t i = 0; i < versions->count; i++)
         if (versions->items[i].writer == version->writer &&
-            field_number(versions->items[i].json, "incarnation", 0) >
-                field_number(version->json, "incarnation", 0))
+            versions->items[i].record->incarnation > version->record->incarnation)
             return true;
     return false;
 }
@@ -56,20 +55,19 @@ static struct permit choose_version(const struct versions *versions)
 {
     struct permit permit = {.is_recorded = false};
     for (size_t i = 0; i < versions->count; i++) {
-        const json_t *json = versions->items[i].json;
-        int64_t step = field_number(json, "step", 0);
-        if (step <= (int64_t)permit.step || is_superseded(versions, &versions->items[i]))
+        const struct kube_permit *record = versions->items[i].record;
+        if (record->step <= permit.step || is_superseded(versions, &versions->items[i]))
             continue;
         json_decref(permit.status);
         permit = (struct permit){.is_recorded = true,
                                  .is_stale = i > 0,
-                                 .step = (uint64_t)step,
+                                 .step = record->step,
                                  .writer = versions->items[i].writer,
-                                 .creator = node_in(json, "creator"),
-                                 .holder = node_in(json, "holder"),
-                                 .next = node_in(json, "next"),
-                                 .status = json_incref(json_object_get(json, "status"))};
-        permit.is_used = model_uid_parse(field_text(json, "pod"), permit.pod_uid);
+                                 .creator = node_in(record->creator),
+                                 .holder = node_in(record->holder),
+                                 .next = node_in(record->next),
+                                 .status = slice_parse(record->status)};
+        permit.is_used = model_uid_parse(record->pod, permit.pod_uid);
     }
     return permit;
 }
@@ -104,8 +102,6 @@ struct permit permit_read(const struct store *store, const struct control_worklo
         (void)note_version(&versions, object);
         store_each_version(store, text, note_version, &versions);
         permit = choose_version(&versions);
-        for (size_t i = 0; i < versions.count; i++)
-            json_decref(versions.items[i].json);
         mem_free(versions.items);
     } else if (store_raw_object(store, text) == NULL) {
         permit.is_deleted = store_last_deletion(store, text) != 0;

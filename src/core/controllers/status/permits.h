@@ -43,9 +43,9 @@ void permit_fini(struct permit *permit);
 /* The type of a local permit that is freed when it goes out of scope. */
 #define permit_auto_t __attribute__((cleanup(permit_fini))) struct permit
 
-/* Returns a new reference to the record that the slot's unreachable pod was abandoned, or NULL. */
-json_t *verdict_read(const struct store *store, const struct control_workload *workload,
-                     uint32_t ordinal);
+/* Returns the record that the slot's unreachable pod was abandoned. It may be unset. */
+const struct kube_permit *verdict_read(const struct store *store,
+                                       const struct control_workload *workload, uint32_t ordinal);
 /* Takes ownership of `fields`. The write may be rejected; check with verdict_read. */
 void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, json_t *fields);

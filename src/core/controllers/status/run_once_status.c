@@ -1,6 +1,7 @@
 /* How a run-once Pod ended, as its permit or verdict records it. */
 #include "base/bytes.h"
 #include "control_internal.h"
+#include "model/encoding/json_slice.h"
 #include "status/permits.h"
 #include "status/pod_record.h"
 
@@ -62,9 +63,9 @@ void once_status(const struct control_view *view, const struct control_workload 
                  json_t *status)
 {
     permit_auto_t permit = permit_read(view->store, workload, 0);
-    json_auto_t *verdict = verdict_read(view->store, workload, 0);
+    const struct kube_permit *verdict = verdict_read(view->store, workload, 0);
     json_auto_t *known =
-        json_incref(verdict != NULL ? json_object_get(verdict, "status") : permit.status);
+        verdict->is_set ? slice_parse(verdict->status) : json_incref(permit.status);
     if (known == NULL)
         known = once_status_recorded(view, workload->uid);
     if (known == NULL && !permit.is_deleted && once_is_abandoned(view, &permit))

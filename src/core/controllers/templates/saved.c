@@ -59,11 +59,9 @@ bool saved_awaits_pods(const struct store *store, const char *key)
     return control_template_owner(key, uid) && unfinished_pod_node(store, uid) != 0;
 }
 
-static bool read_saved_number(struct bytes spec, const char *name, uint64_t *ret_number)
+static bool read_saved_number(const char *text, uint64_t *ret_number)
 {
-    char text[17];
-    return slice_text(slice_member(spec, name), text, sizeof(text)) &&
-           model_node_id_parse(text, strlen(text), ret_number) == 16;
+    return strlen(text) == 16 && model_node_id_parse(text, strlen(text), ret_number) == 16;
 }
 
 struct saved_template saved_read(const struct store_object *object)
@@ -71,13 +69,10 @@ struct saved_template saved_read(const struct store_object *object)
     const struct saved_template none = {.generation = 0};
     if (object == NULL)
         return none;
-    const struct bytes spec = slice_member(object->body, "spec");
-    struct saved_template saved = {.body = slice_from_member(object->body, "version"),
-                                   .writer = object->version.node};
-    if (saved.body.size_bytes > 0) /* It is the last member, so only a brace follows. */
-        saved.body.size_bytes--;
-    return read_saved_number(spec, "templateHash", &saved.template_hash) &&
-                   read_saved_number(spec, "generation", &saved.generation)
+    const struct kube_saved_template *record = KUBE_OF(saved_template, object);
+    struct saved_template saved = {.body = record->version, .writer = object->version.node};
+    return read_saved_number(record->spec->template_hash, &saved.template_hash) &&
+                   read_saved_number(record->spec->generation, &saved.generation)
                ? saved
                : none;
 }

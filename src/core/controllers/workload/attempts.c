@@ -4,7 +4,6 @@
 #include "base/minmax.h"
 #include "kinds/gang.h"
 #include "kinds/job_policy.h"
-#include "model/encoding/json_field.h"
 
 /* An attempt lasts this long after a rank has failed. The rank may only have noticed that a peer
  * was gone, and that peer's node must be able to report why, for example that it succeeded. */
@@ -34,19 +33,17 @@ static void advance_attempts(struct control_run *run, uint32_t begun, uint32_t e
 
 /* ---- The progress object */
 
-bool attempts_merge(struct control_run *run, const json_t *recorded, boot_ms_t now_boot_ms)
+bool attempts_merge(struct control_run *run, const struct kube_job_progress_gang *recorded,
+                    boot_ms_t now_boot_ms)
 {
     struct gang_attempts *gang = &run->progress.gang;
-    const uint32_t begun = (uint32_t)field_number(recorded, "begun", 0);
-    const uint32_t failures = (uint32_t)field_number(recorded, "failures", 0);
-    advance_attempts(run, begun, (uint32_t)field_number(recorded, "ended", 0));
-    gang->counted =
-        (uint32_t)max_u64(gang->counted, (uint32_t)field_number(recorded, "counted", 0));
-    if (failures > gang->outcome.failures) {
-        gang->outcome.failures = failures;
+    advance_attempts(run, recorded->begun, recorded->ended);
+    gang->counted = (uint32_t)max_u64(gang->counted, recorded->counted);
+    if (recorded->failures > gang->outcome.failures) {
+        gang->outcome.failures = recorded->failures;
         gang->outcome.failed_boot_ms = now_boot_ms;
     }
-    return recorded == NULL || begun == gang->begun;
+    return !recorded->is_set || recorded->begun == gang->begun;
 }
 
 json_t *attempts_record(const struct gang_attempts *gang)

@@ -6,7 +6,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "state/index_ranges.h"
@@ -89,10 +88,10 @@ json_t *kept_slots_record(const struct control_workload *workload, const struct 
 static uint64_t read_kept(const struct store *store, const struct control_workload *workload,
                           struct slot_set *set)
 {
-    json_auto_t *record = progress_read(store, workload, PROGRESS_OF_WORKLOAD);
-    const uint64_t hlc = (uint64_t)field_number(record, "version", 0);
-    ranges_read(field_text(record, "kept"), SLOTS_MAX, slot_set_add, set);
-    return hlc;
+    const struct kube_kept_slots *record =
+        KUBE_OF(kept_slots, progress_read(store, workload, PROGRESS_OF_WORKLOAD));
+    ranges_read(record->kept, SLOTS_MAX, slot_set_add, set);
+    return record->version;
 }
 
 /* Returns the write that the replica count comes from: the workload's or its autoscaler's. */

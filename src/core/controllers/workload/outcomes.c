@@ -7,17 +7,15 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "control_internal.h"
 #include "controllers/finished.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
-#include "model/object/owner.h"
+#include "model/encoding/json_slice.h"
 #include "state/index_ranges.h"
+#include "state/progress_records.h"
 #include "workload/attempts.h"
 
 void run_free(struct control_workload *workload)
@@ -54,12 +52,13 @@ static void note_done(void *context, uint32_t ordinal)
     merging->run->slots[ordinal].succeeded = true;
 }
 
-static void merge_failures(struct merging *merging, json_t *failures)
+static void merge_failures(struct merging *merging, const struct kube_job_progress *recorded)
 {
     struct control_run *run = merging->run;
-    JSON_OBJECT_FOREACH (key, value, failures) {
+    KUBE_FOREACH (failure, recorded->failures) {
+        json_auto_t *value = slice_parse(failure.value);
         uint32_t ordinal = 0;
-        const char *digit = key; /* Use a copy, because the outer loop needs `key` unchanged. */
+        const char *digit = failure.key;
         for (; *digit >= '0' && *digit <= '9' && ordinal < run->slots_count; digit++)
             ordinal = ordinal * 10 + (uint32_t)(*digit - '0');
         uint32_t count = (uint32_t)json_integer_value(json_array_get(value, 0));
@@ -77,32 +76,28 @@ static void merge_object(struct merging *merging, const struct control_workload 
 {
     struct control_run *run = workload->run;
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_key_parse(workload->key, &key))
         return;
-    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, workload->uid);
-    const struct store_object *object = store_object(merging->store, model_key_format(&key, text));
+    const struct store_object *object =
+        progress_of_object(merging->store, MODEL_KIND_JOBPROGRESS, &key, workload->uid);
     if (object == NULL || object->version.hlc == run->progress_hlc)
         return;
     run->progress_hlc = object->version.hlc;
-    json_auto_t *json = model_body_parse(object->body);
-    const char *result = json_string_value(json_object_get(json, "result"));
-    const char *succeeded = json_string_value(json_object_get(json, "succeeded"));
-    run->progress.started_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "started"));
-    run->progress.ended_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "ended"));
-    (void)snprintf(run->progress.result, sizeof(run->progress.result), "%s",
-                   result != NULL ? result : "");
-    if (json_object_get(json, "met") != NULL) {
-        run->progress.met_wall_ms = (wall_ms_t)field_number(json, "met.at", 0);
-        run->progress.met_rule = (uint32_t)field_number(json, "met.rule", 0);
+    const struct kube_job_progress *recorded = KUBE_OF(job_progress, object);
+    run->progress.started_wall_ms = recorded->started_wall_ms;
+    run->progress.ended_wall_ms = recorded->ended_wall_ms;
+    (void)snprintf(run->progress.result, sizeof(run->progress.result), "%s", recorded->result);
+    if (recorded->met->is_set) {
+        run->progress.met_wall_ms = recorded->met->wall_ms;
+        run->progress.met_rule = recorded->met->rule;
     }
-    const bool is_latest = attempts_merge(run, json_object_get(json, "gang"), merging->now_boot_ms);
+    const bool is_latest = attempts_merge(run, recorded->gang, merging->now_boot_ms);
     const bool has_succeeded =
         run->progress.met_wall_ms != 0 || strcmp(run->progress.result, RESULT_COMPLETE) == 0;
-    if (succeeded != NULL && (is_latest || has_succeeded))
-        ranges_read(succeeded, run->slots_count, note_done, merging);
+    if (is_latest || has_succeeded)
+        ranges_read(recorded->succeeded, run->slots_count, note_done, merging);
     run->has_succeeded = run->has_succeeded || has_succeeded;
-    merge_failures(merging, json_object_get(json, "failures"));
+    merge_failures(merging, recorded);
 }
 
 /* ---- From assignments */

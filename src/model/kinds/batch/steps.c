@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "model/validation/suggest.h"
@@ -249,14 +248,13 @@ static void check_step_references(const struct steps *steps, size_t i)
 
 /* ---- Generated Jobs */
 
-static void check_job(const struct steps *steps, const json_t *object, size_t i,
+static void check_job(const struct steps *steps, const struct kube_pipeline_run *run, size_t i,
                       size_t suffix_chars)
 {
     static const char begin[] = "spec.";
-    const json_t *step = json_array_get(steps->list, i);
+    const struct kube_pipeline_step *step = run->spec->steps.items[i];
     const struct model_path *path = MODEL_PATH_INDEX(steps->path, i);
-    size_t name_chars = strlen(field_text(object, "metadata.name")) + suffix_chars + 1 +
-                        strlen(field_text(step, "name"));
+    size_t name_chars = strlen(run->metadata->name) + suffix_chars + 1 + strlen(step->name);
     struct error error = ERROR_INIT;
     struct model_issues issues;
 
@@ -266,7 +264,7 @@ static void check_job(const struct steps *steps, const json_t *object, size_t i,
                            name_chars - MODEL_NAMESPACE_CHARS_MAX, MODEL_NAMESPACE_CHARS_MAX);
         return;
     }
-    json_auto_t *job = model_pipeline_job(object, step, NULL, &error);
+    json_auto_t *job = model_pipeline_job(run, step, NULL, &error);
     model_check_derived(steps->checker, job, &issues);
     for (size_t k = 0; k < issues.count; k++) {
         const struct model_issue *issue = &issues.items[k];
@@ -281,12 +279,12 @@ static void check_job(const struct steps *steps, const json_t *object, size_t i,
 
 json_t *model_step_jobs(const json_t *object)
 {
-    const json_t *steps = field_at(object, "spec.steps");
+    KUBE_LOCAL_TREE(pipeline_run, run, object);
     json_t *jobs = model_json_require(json_array());
     /* model_pipeline_job() cannot fail here, because no outputs are substituted. */
     struct error ignored = ERROR_INIT;
-    JSON_ARRAY_FOREACH (step, steps)
-        model_json_push(jobs, model_pipeline_job(object, step, NULL, &ignored));
+    KUBE_FOREACH (step, run->spec->steps)
+        model_json_push(jobs, model_pipeline_job(run, step, NULL, &ignored));
     return jobs;
 }
 
@@ -313,8 +311,9 @@ void model_check_steps(struct model_checker *checker, const json_t *object,
     bool clean = model_check_has_no_errors(checker);
     for (size_t i = 0; i < steps->count && clean; i++)
         check_step_references(steps, i);
-    for (size_t i = 0; i < steps->count && model_check_has_no_errors(checker); i++)
-        check_job(steps, object, i, suffix_chars);
+    KUBE_LOCAL_TREE(pipeline_run, run, clean ? object : NULL);
+    for (size_t i = 0; i < run->spec->steps.count && model_check_has_no_errors(checker); i++)
+        check_job(steps, run, i, suffix_chars);
     json_decref(steps->indexes);
 }
 

@@ -69,6 +69,7 @@ struct kube_int_or_string {
 /* Return the value for `key`. If it is missing, they return NULL and "" respectively. O(log n). */
 const char *model_pairs_get(const struct model_pairs *pairs, const char *key);
 const char *model_pairs_text(const struct model_pairs *pairs, const char *key);
+json_t *model_pairs_json(const struct model_pairs *pairs); /* Returns a new object. */
 bool model_strings_contain(const struct model_strings *strings, const char *text);
 
 /* Fails with ERROR_CORRUPT if the message `value` is missing or has an invalid field. */

@@ -6,9 +6,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "model/kube/kubernetes.h"
+
 /* Returns true if managedBy in the Job's `spec`, which may be NULL, names another controller. That
  * controller then runs the Job and writes its status. */
 bool model_job_is_external(const json_t *spec);
+/* Returns "Complete" or "Failed" if that condition is true, or else NULL. */
+const char *model_job_result(const struct kube_job_status *status);
 /* Returns how many indexes a list such as "1,3-5" has, or -1 unless they are in ascending order and
  * below `completions`. Sets their entries in `ret_is_listed`, unless that is NULL. */
 int64_t model_job_count_indexes(const char *text, int64_t completions, bool *ret_is_listed);

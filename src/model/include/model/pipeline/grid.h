@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "model/kube/shoal.h"
 
 /* Maximum JSON values in the grid annotation, counting parameter names and values. */
 #define MODEL_GRID_VALUES_MAX     1024
@@ -33,9 +34,10 @@ bool model_grid_fits(const json_t *template);
 
 /* Returns a new list with the parameters and outputs of each combination. `messages` maps each
  * index, as a string, to its pod's termination message. */
-json_t *model_grid_results(const json_t *grid, const json_t *messages);
+json_t *model_grid_results(const json_t *grid, const struct model_pairs *messages);
 /* Returns the result (borrowed) with the highest or lowest value of an output. `best` is {max:
  * NAME} or {min: NAME}. Returns NULL with ERROR_INVALID if no result has a numeric output NAME. */
-json_t *model_grid_best(const json_t *best, const json_t *results, struct error *error);
+json_t *model_grid_best(const struct kube_pipeline_best *best, const json_t *results,
+                        struct error *error);
 
 #endif

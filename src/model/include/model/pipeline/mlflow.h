@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/time.h"
+#include "model/kube/shoal.h"
 
 /* Maximum export attempts per run. Retries back off exponentially: 10 s, 40 s, 160 s and so on. */
 #define MODEL_MLFLOW_ATTEMPTS_MAX 6
@@ -16,27 +17,30 @@
 /* Returns the time, possibly in the past, at which a finished run is due for export. Returns
  * MODEL_MLFLOW_NEVER if the run has no MLflow server, was already exported or has no attempts
  * left. */
-wall_ms_t model_mlflow_due(const json_t *run, const json_t *status);
+wall_ms_t model_mlflow_due(const struct kube_pipeline_run *run,
+                           const struct kube_pipeline_run_status *status);
 /* How long other nodes wait for an export to finish, once `model_mlflow_begin` has recorded its
- * start in `status`. */
+ * start. That function and the next return the new status. */
 #define MODEL_MLFLOW_SENDING_MS 90000
-void model_mlflow_begin(json_t *status, wall_ms_t now_wall_ms);
+json_t *model_mlflow_begin(const struct kube_pipeline_run_status *status, wall_ms_t now_wall_ms);
 /* Records the result of an export: MLflow's `run_id` on success, or `problem` on failure. */
-void model_mlflow_note(json_t *status, const char *run_id, const char *problem,
-                       wall_ms_t now_wall_ms);
+json_t *model_mlflow_note(const struct kube_pipeline_run_status *status, const char *run_id,
+                          const char *problem, wall_ms_t now_wall_ms);
 
 /* The functions below that build a request body return a new JSON reference. */
 /* Returns the experiment name, for lookups and experiments/create. */
-const char *model_mlflow_experiment(const json_t *run);
+const char *model_mlflow_experiment(const struct kube_pipeline_run *run);
 /* Builds the body of runs/create. `uid` is the PipelineRun's UID. */
-json_t *model_mlflow_create(const json_t *run, const json_t *status, const char *experiment_id,
-                            const char *uid);
+json_t *model_mlflow_create(const struct kube_pipeline_run *run,
+                            const struct kube_pipeline_run_status *status,
+                            const char *experiment_id, const char *uid);
 /* Builds batch number `part` (from 0) for runs/log-batch, or returns NULL after the last one.
  * Batches hold parameters, image digests and step outputs. Numeric outputs become metrics named
  * "STEP/NAME", and the others become tags. */
-json_t *model_mlflow_batch(const json_t *run, const json_t *status, const char *run_id,
+json_t *model_mlflow_batch(const struct kube_pipeline_run *run,
+                           const struct kube_pipeline_run_status *status, const char *run_id,
                            size_t part);
 /* Builds the body of runs/update. */
-json_t *model_mlflow_end(const json_t *status, const char *run_id);
+json_t *model_mlflow_end(const struct kube_pipeline_run_status *status, const char *run_id);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "model/kind.h"
+#include "model/kube/shoal.h"
 
 #define MODEL_STEPS_MAX      100 /* Maximum steps per pipeline. */
 #define MODEL_PARAMETERS_MAX 100
@@ -44,7 +45,7 @@ void model_loaded_image_key(const char *name, struct model_key *ret_key);
 
 /* Copies the Pipeline's steps, default parameters and default TTL into `run`. Fails with
  * ERROR_INVALID if the run sets an unknown parameter or omits one that has no default. */
-int model_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error);
+int model_pipeline_fill(const struct kube_pipeline *pipeline, json_t *run, struct error *error);
 
 /* Parses "NAME=VALUE" lines into a new map, skipping malformed and truncated lines. */
 json_t *model_pipeline_outputs(const char *text);
@@ -52,12 +53,14 @@ json_t *model_pipeline_outputs(const char *text);
 /* Evaluates a step's condition, which defaults to true. `outputs` holds the outputs of succeeded
  * steps by step name. Fails with ERROR_INVALID if an output is missing or is not a number where one
  * is required. */
-int model_pipeline_should_run(const json_t *run, const json_t *step, const json_t *outputs,
+int model_pipeline_should_run(const struct kube_pipeline_run *run,
+                              const struct kube_pipeline_step *step, const json_t *outputs,
                               bool *ret_wanted, struct error *error);
 
 /* Returns a new Job manifest for a step. If `outputs` is NULL, references are left unexpanded.
  * Returns NULL with ERROR_INVALID if an output is missing. */
-json_t *model_pipeline_job(const json_t *run, const json_t *step, const json_t *outputs,
+json_t *model_pipeline_job(const struct kube_pipeline_run *run,
+                           const struct kube_pipeline_step *step, const json_t *outputs,
                            struct error *error);
 
 /* Computes a digest of a step's Job that does not depend on the PipelineRun. Jobs with equal
