@@ -38,11 +38,11 @@ void core_each_on_demand_service(const struct core *core, const struct services 
 bool core_may_wake(const struct core *core, const struct services *services,
                    const struct waking_connection *connection);
 
-/* Visits each pair of a local pod and a `Pods` metric of its autoscaler. `identifier` is the
- * MetricIdentifier, valid during the call. Report the values in the `metrics` of an EVENT_USAGE,
+/* Visits each pair of a local pod and a `Pods` metric of its autoscaler. `identifier` is
+ * valid during the call. Report the values in the `metrics` of an EVENT_USAGE,
  * with `hash`. O(autoscalers + pairs). */
 typedef void (*core_scrape_visit)(void *context, const uint8_t pod_uid[static 16],
-                                  const json_t *identifier, uint64_t hash);
+                                  const struct kube_metric_identifier *identifier, uint64_t hash);
 void core_each_scrape(const struct core *core, core_scrape_visit visit, void *context);
 
 /* Visits the local pods for which the core needs an EVENT_POD_USE every POD_USE_INTERVAL_MS.

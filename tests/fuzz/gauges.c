@@ -8,8 +8,10 @@ static void read_gauges(struct bytes input, size_t split_bytes, struct gauges *g
     json_t *plain = json_pack("{s:s}", "name", "queue");
     json_t *selected =
         json_pack("{s:s, s:{s:{s:s}}}", "name", "queue", "selector", "matchLabels", "model", "a");
-    gauges_add(gauges, plain, 1);
-    gauges_add(gauges, selected, 2);
+    KUBE_LOCAL_TREE(metric_identifier, plain_metric, plain);
+    gauges_add(gauges, plain_metric, 1);
+    KUBE_LOCAL_TREE(metric_identifier, selected_metric, selected);
+    gauges_add(gauges, selected_metric, 2);
     gauges_feed(gauges, (struct bytes){input.data, split_bytes});
     gauges_feed(gauges, (struct bytes){input.data + split_bytes, input.size_bytes - split_bytes});
     json_decref(plain);

@@ -3,8 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "model/admission/request.h"
-#include "model/encoding/json_field.h"
+#include "model/types.h"
 
 #define BLANKS " \t"
 /* A tenant chooses both the selector and the number of series, so their product is limited. A
@@ -12,22 +11,23 @@
 #define SERIES_COST_BYTES 16
 #define SPENT_BYTES_MAX   ((size_t)256 << 10)
 
-void gauges_add(struct gauges *gauges, const json_t *identifier, uint64_t hash)
+void gauges_add(struct gauges *gauges, const struct kube_metric_identifier *identifier,
+                uint64_t hash)
 {
     for (size_t i = 0; i < gauges->count; i++)
         if (gauges->items[i].hash == hash)
             return;
     if (gauges->count < GAUGES_PER_POD_MAX)
-        gauges->items[gauges->count++] = (struct gauge){
-            .identifier = json_deep_copy(identifier),
-            .hash = hash,
-            .series_cost_bytes = SERIES_COST_BYTES + json_dumpb(identifier, NULL, 0, JSON_COMPACT)};
+        gauges->items[gauges->count++] =
+            (struct gauge){.identifier = KUBE_DECODE(metric_identifier, identifier->json),
+                           .hash = hash,
+                           .series_cost_bytes = SERIES_COST_BYTES + identifier->json.size_bytes};
 }
 
 void gauges_fini(struct gauges *gauges)
 {
     for (size_t i = 0; i < gauges->count; i++)
-        json_decref(gauges->items[i].identifier);
+        kube_free(gauges->items[i].identifier);
     gauges->count = 0;
 }
 
@@ -86,19 +86,32 @@ static bool add_value(struct gauge *gauge, const char *at)
     return true;
 }
 
+static bool selects_series(const struct kube_label_selector *selector, const json_t *labels)
+{
+    KUBE_FOREACH (pair, selector->match_labels) {
+        const char *value = json_string_value(json_object_get(labels, pair.key));
+        if (value == NULL || strcmp(value, pair.value) != 0)
+            return false;
+    }
+    KUBE_FOREACH (term, selector->match_expressions)
+        if (!model_requirement_matches(term, json_string_value(json_object_get(labels, term->key))))
+            return false;
+    return true;
+}
+
 /* `at` is the text after the metric's name. Returns false if it is malformed. */
 static bool take_series(struct gauge *gauge, const char *at)
 {
-    const json_t *selector = json_object_get(gauge->identifier, "selector");
-    json_auto_t *labels = selector != NULL ? json_object() : NULL;
+    const struct kube_label_selector *selector = gauge->identifier->selector;
+    json_auto_t *labels = selector->is_set ? json_object() : NULL;
     if (*at == '{')
         at = take_labels(at + 1, labels);
-    return at != NULL && (!model_label_selector_matches(selector, labels) || add_value(gauge, at));
+    return at != NULL && (!selects_series(selector, labels) || add_value(gauge, at));
 }
 
 static void take_line(struct gauges *gauges, struct gauge *gauge, const char *line, bool is_whole)
 {
-    const char *name = field_text(gauge->identifier, "name");
+    const char *name = gauge->identifier->name;
     const char *type = after_word(after_word(after_word(line, "#"), "TYPE"), name);
     const char *series = after_word(line, name);
     if (type != NULL && strncmp(type, "gauge", 5) != 0 && strncmp(type, "untyped", 7) != 0)

@@ -3,11 +3,11 @@
 #ifndef SHOAL_AGENT_SCRAPES_GAUGES_H
 #define SHOAL_AGENT_SCRAPES_GAUGES_H
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "model/kube/kubernetes.h"
 
 #define GAUGES_PER_POD_MAX    8    /* As many metrics as an autoscaler can have. */
 #define GAUGES_LINE_BYTES_MAX 4096 /* Longer lines are skipped, or invalidate their gauge. */
@@ -15,8 +15,8 @@
 #define GAUGES_VALUE_MILLI_MAX (UINT64_C(1) << 60)
 
 struct gauge {
-    json_t *identifier; /* Owned. A MetricIdentifier: `name`, and a `selector` of series. */
-    uint64_t hash;      /* For the caller. */
+    const struct kube_metric_identifier *identifier; /* Owned. Its selector selects series. */
+    uint64_t hash;                                   /* For the caller. */
     uint64_t sum_milli; /* Of the selected series. Negative values count as 0. */
     size_t series_cost_bytes;
     bool is_found;
@@ -33,7 +33,8 @@ struct gauges {
 };
 
 /* Adds a gauge to look for, unless one has the same hash or there are too many. */
-void gauges_add(struct gauges *gauges, const json_t *identifier, uint64_t hash);
+void gauges_add(struct gauges *gauges, const struct kube_metric_identifier *identifier,
+                uint64_t hash);
 /* Parses the next bytes. A line counts once its line feed has arrived. O(bytes * gauges). */
 void gauges_feed(struct gauges *gauges, struct bytes data);
 void gauges_fini(struct gauges *gauges);

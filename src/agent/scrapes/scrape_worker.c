@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "http1/response.h"
+#include "model/encoding/json_slice.h"
 #include "tcp/parser.h"
 
 static void feed_gauges(void *context, struct bytes data)
@@ -28,9 +29,10 @@ static void parse_scrape(struct bytes setup, struct tcp_response *input, void *r
     struct scrape_reply *reply = result;
     struct gauges gauges = {.count = 0};
     struct http1_response response = {.on_body = feed_gauges, .context = &gauges};
-    json_auto_t *identifiers = json_loadb((const char *)setup.data, setup.size_bytes, 0, NULL);
-    for (size_t i = 0; i < json_array_size(identifiers); i++)
-        gauges_add(&gauges, json_array_get(identifiers, i), i);
+    for (size_t i = 0; slice_item(setup, i).size_bytes > 0; i++) {
+        KUBE_LOCAL(metric_identifier, identifier, slice_item(setup, i));
+        gauges_add(&gauges, identifier, i);
+    }
     const bool is_valid = read_metrics(input, &response);
     gauges_feed(&gauges, bytes_of_string("\n"));
     for (size_t i = 0; i < GAUGES_PER_POD_MAX; i++) {

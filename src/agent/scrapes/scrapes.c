@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http1/request.h"
+#include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "podspec/objects.h"
 #include "podspec/pod_table.h"
@@ -80,7 +81,8 @@ static bool send_request(struct scrape *scrape, const char *namespace_name, uint
     buf_auto_t request = BUF_INIT, setup = BUF_INIT;
     json_auto_t *identifiers = json_array();
     for (size_t i = 0; i < scrape->gauges.count; i++)
-        (void)json_array_append(identifiers, scrape->gauges.items[i].identifier);
+        (void)json_array_append_new(identifiers,
+                                    slice_parse(scrape->gauges.items[i].identifier->json));
     model_json_write(identifiers, &setup);
     http1_request_begin(&request, "GET", NULL, "%s", path);
     buf_printf(&request,
@@ -169,8 +171,8 @@ static struct scrape *scrape_new(struct scrapes *scrapes, const uint8_t pod_uid[
 
 /* ---- Rounds */
 
-static void add_gauge(void *context, const uint8_t pod_uid[static 16], const json_t *identifier,
-                      uint64_t hash)
+static void add_gauge(void *context, const uint8_t pod_uid[static 16],
+                      const struct kube_metric_identifier *identifier, uint64_t hash)
 {
     struct scrapes *scrapes = context;
     struct scrape *scrape = LIST_FIRST(&scrapes->open);

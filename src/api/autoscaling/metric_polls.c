@@ -234,9 +234,11 @@ static bool poll_autoscaler(struct metric_polls *polls, const struct store_objec
     if (!core_coordinates_autoscaler(polls->api->host.core, object->key))
         return true;
     json_auto_t *spec = slice_parse(slice_member(object->body, "spec"));
-    JSON_ARRAY_FOREACH (metric, json_object_get(spec, "metrics"))
-        if (model_metric_needs_adapter(metric))
+    JSON_ARRAY_FOREACH (metric, json_object_get(spec, "metrics")) {
+        KUBE_LOCAL_TREE(metric_spec, typed, metric);
+        if (model_metric_needs_adapter(typed))
             start_poll(polls, object->key, spec, metric);
+    }
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include "alerts_internal.h"
 #include "base/ascii.h"
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "store/count.h"
@@ -91,14 +92,13 @@ static struct receiver *find(struct alerts *alerts, uint64_t id)
     return NULL;
 }
 
-static bool visit_receiver(void *context, const struct store_object *object)
+static void note_receiver(struct alerts *alerts, const struct store_object *object)
 {
-    struct alerts *alerts = context;
     struct receiver *receiver = find(alerts, receiver_id(object));
     if (receiver == NULL && alerts->sender_boot_ms != 0 && strlen(object->key) < ALERTS_KEY_BYTES)
         receiver = find(alerts, 0);
     if (receiver == NULL)
-        return true;
+        return;
     receiver->alerts = alerts;
     receiver->id = receiver_id(object);
     receiver->exists = true;
@@ -109,7 +109,6 @@ static bool visit_receiver(void *context, const struct store_object *object)
         receiver->failures_count = 0;
         receiver->post_boot_ms = receiver->refresh_boot_ms = 0;
     }
-    return true;
 }
 
 static bool is_taking_over(const struct alerts *alerts, boot_ms_t now_boot_ms)
@@ -144,7 +143,8 @@ static void follow(struct alerts *alerts, const struct store *store, bool is_sen
         alerts->sender_boot_ms = now_boot_ms;
     for (size_t i = 0; i < ALERTS_RECEIVERS_MAX; i++)
         alerts->receivers[i].exists = false;
-    store_each_object(store, ALERTS_RECEIVER_PREFIX, visit_receiver, alerts);
+    STORE_OBJECTS_FOREACH (object, store, ALERTS_RECEIVER_PREFIX)
+        note_receiver(alerts, object);
     alerts->is_sending = false;
     for (size_t i = 0; i < ALERTS_RECEIVERS_MAX; i++) {
         follow_receiver(alerts, store, &alerts->receivers[i], now_boot_ms);
@@ -176,9 +176,8 @@ static void on_delivered(struct receiver *receiver, struct instant now)
 static void on_failed(struct receiver *receiver, struct instant now, const char *error)
 {
     struct outbox *outbox = &receiver->outbox;
-    uint64_t pause_ms = (uint64_t)PAUSE_MS << receiver->failures_count;
-    receiver->failures_count += pause_ms < PAUSE_MS_MAX;
-    receiver->post_boot_ms = now.boot_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+    receiver->post_boot_ms =
+        now.boot_ms + backoff_ms(++receiver->failures_count, PAUSE_MS, PAUSE_MS_MAX);
     receiver->refresh_boot_ms = 0;
     outbox->is_dirty |= outbox_set_error(outbox, error);
     if (outbox->failing_wall_ms == 0)
@@ -295,43 +294,38 @@ static bool post(struct receiver *receiver, struct instant now, struct effects *
     return true;
 }
 
-struct cleanup {
-    struct alerts *alerts;
-    const struct control_view *view;
-    char key[ALERTS_KEY_BYTES];
-};
-
 /* Finds a journal whose receiver was removed, or whose node is gone and has been superseded. */
-static bool find_garbage(void *context, const struct store_object *journal)
+static bool find_garbage(struct alerts *alerts, const struct control_view *view,
+                         char ret_key[static ALERTS_KEY_BYTES])
 {
-    struct cleanup *cleanup = context;
-    const struct control_view *view = cleanup->view;
-    uint64_t receiver = 0, node = 0;
-    if (!journal_parse_key(journal->key, &receiver, &node) ||
-        view->now.wall_ms < (journal->version.hlc >> 16) + ORPHAN_MS)
-        return true;
-    if (find(cleanup->alerts, receiver) != NULL &&
-        (view->find_node(view->context, node).presence != CONTROL_NODE_FORGOTTEN ||
-         !journal_is_superseded(view->store, journal)))
-        return true;
-    (void)journal_key(receiver, node, cleanup->key);
+    STORE_OBJECTS_FOREACH (journal, view->store, JOURNAL_PREFIX) {
+        uint64_t receiver = 0, node = 0;
+        if (!journal_parse_key(journal->key, &receiver, &node) ||
+            view->now.wall_ms < (journal->version.hlc >> 16) + ORPHAN_MS)
+            continue;
+        if (find(alerts, receiver) == NULL ||
+            (view->find_node(view->context, node).presence == CONTROL_NODE_FORGOTTEN &&
+             journal_is_superseded(view->store, journal))) {
+            (void)journal_key(receiver, node, ret_key);
+            return true;
+        }
+    }
     return false;
 }
 
 static void clean_up(struct alerts *alerts, const struct control_view *view,
                      const struct control_output *output)
 {
-    struct cleanup cleanup = {.alerts = alerts, .view = view};
+    char key[ALERTS_KEY_BYTES];
     const boot_ms_t now_boot_ms = view->now.boot_ms;
     if (alerts->is_cleaning || alerts->sender_boot_ms == 0 || is_taking_over(alerts, now_boot_ms) ||
         now_boot_ms < alerts->clean_boot_ms)
         return;
-    store_each_object(view->store, JOURNAL_PREFIX, find_garbage, &cleanup);
     alerts->clean_boot_ms = now_boot_ms + PAUSE_MS;
-    alerts->is_cleaning = cleanup.key[0] != '\0';
+    alerts->is_cleaning = find_garbage(alerts, view, key);
     if (alerts->is_cleaning)
         output->submit(output->context, &(struct control_request){.verb = CONTROL_DELETE,
-                                                                  .key = cleanup.key,
+                                                                  .key = key,
                                                                   .spread_ms = SPREAD_MS,
                                                                   .reply = on_cleaned,
                                                                   .user = alerts});

@@ -8,10 +8,9 @@
 #include "alerts_internal.h"
 #include "base/ascii.h"
 #include "base/hash.h"
-#include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
+#include "base/minmax.h"
 #include "model/encoding/json_writer.h"
 
 #define ID_DIGITS 16
@@ -54,26 +53,16 @@ bool journal_parse_key(const char *key, uint64_t *ret_receiver, uint64_t *ret_no
 
 /* ---- Versions */
 
-struct fingerprint {
-    char own_key[ALERTS_KEY_BYTES];
-    uint64_t hash;
-};
-
-static bool add_version(void *context, const struct store_object *journal)
-{
-    struct fingerprint *fingerprint = context;
-    if (strcmp(journal->key, fingerprint->own_key) != 0)
-        fingerprint->hash = hash64_pair(fingerprint->hash, journal->version.hlc);
-    return true;
-}
-
 uint64_t journal_fingerprint(const struct store *store, uint64_t receiver, uint64_t self)
 {
     char prefix[ALERTS_KEY_BYTES];
-    struct fingerprint fingerprint = {.hash = 1};
-    (void)journal_key(receiver, self, fingerprint.own_key);
-    store_each_object(store, prefix_of(receiver, prefix), add_version, &fingerprint);
-    return fingerprint.hash;
+    char own_key[ALERTS_KEY_BYTES];
+    uint64_t hash = 1;
+    (void)journal_key(receiver, self, own_key);
+    STORE_OBJECTS_FOREACH (journal, store, prefix_of(receiver, prefix))
+        if (strcmp(journal->key, own_key) != 0)
+            hash = hash64_pair(hash, journal->version.hlc);
+    return hash;
 }
 
 static const char *writer_of(const struct store_object *journal)
@@ -85,7 +74,7 @@ static const char *writer_of(const struct store_object *journal)
 static uint64_t mark_of(const json_t *marks, const char *writer)
 {
     uint64_t hlc = 0;
-    return parse_id(field_text(marks, writer), '\0', &hlc) ? hlc : 0;
+    return parse_id(json_text(json_object_get(marks, writer)), '\0', &hlc) ? hlc : 0;
 }
 
 static void raise_mark(json_t *marks, const char *writer, uint64_t hlc)
@@ -94,20 +83,16 @@ static void raise_mark(json_t *marks, const char *writer, uint64_t hlc)
         (void)json_object_set_new(marks, writer, json_sprintf("%016" PRIx64, hlc));
 }
 
-static bool collect_marks(void *context, const struct store_object *journal)
-{
-    json_auto_t *marks = slice_parse(slice_member(journal->body, "supersedes"));
-    JSON_OBJECT_FOREACH (writer, mark, marks)
-        raise_mark(context, writer, mark_of(marks, writer));
-    return true;
-}
-
 /* Returns the newest superseded version of each writer's journal. */
 static json_t *marks_of(const struct store *store, uint64_t receiver)
 {
     char prefix[ALERTS_KEY_BYTES];
     json_t *marks = json_object();
-    store_each_object(store, prefix_of(receiver, prefix), collect_marks, marks);
+    uint64_t hlc = 0;
+    STORE_OBJECTS_FOREACH (journal, store, prefix_of(receiver, prefix))
+        KUBE_FOREACH (mark, KUBE_OF(alert_journal, journal)->supersedes)
+            if (parse_id(mark.value, '\0', &hlc))
+                raise_mark(marks, mark.key, hlc);
     return marks;
 }
 
@@ -122,28 +107,21 @@ bool journal_is_superseded(const struct store *store, const struct store_object 
 
 /* ---- Merging */
 
-static uint64_t read_number(const json_t *json, const char *name, int64_t max)
-{
-    int64_t value = field_number(json, name, 0);
-    return (uint64_t)(value < 0 ? 0 : value > max ? max : value);
-}
-
-static struct alert *read_alert(const json_t *json)
+static struct alert *read_alert(const struct kube_alert_entry *entry)
 {
     struct alert *alert = MEM_NEW(struct alert);
-    *alert = (struct alert){.hold_s = (uint32_t)read_number(json, "hold", UINT16_MAX),
-                            .flaps_count = (uint32_t)read_number(json, "flaps", FLAPS_MAX),
-                            .started_wall_ms = read_number(json, "started", INT64_MAX),
-                            .ended_wall_ms = read_number(json, "ended", INT64_MAX),
-                            .is_start_sent = field_true(json, "startSent"),
-                            .is_end_sent = field_true(json, "endSent")};
-    alert_text_set(&alert->text,
-                   &(struct alerts_problem){.key = field_text(json, "key"),
-                                            .reason = field_text(json, "reason"),
-                                            .severity = field_text(json, "severity"),
-                                            .namespace_name = field_text(json, "namespace"),
-                                            .summary = field_text(json, "summary"),
-                                            .hint = field_text(json, "hint")});
+    *alert = (struct alert){.hold_s = (uint32_t)min_u64(entry->hold_s, UINT16_MAX),
+                            .flaps_count = (uint32_t)min_u64(entry->flaps_count, FLAPS_MAX),
+                            .started_wall_ms = entry->started_wall_ms,
+                            .ended_wall_ms = entry->ended_wall_ms,
+                            .is_start_sent = entry->start_sent,
+                            .is_end_sent = entry->end_sent};
+    alert_text_set(&alert->text, &(struct alerts_problem){.key = entry->key,
+                                                          .reason = entry->reason,
+                                                          .severity = entry->severity,
+                                                          .namespace_name = entry->namespace_name,
+                                                          .summary = entry->summary,
+                                                          .hint = entry->hint});
     return alert;
 }
 
@@ -175,43 +153,30 @@ static void merge_alert(struct outbox *outbox, struct alert *alert)
         alert_free(alert);
 }
 
-struct merge {
-    struct outbox *outbox;
-    const json_t *marks;
-    uint64_t newest_hlc;
-};
-
-static bool merge_journal(void *context, const struct store_object *journal)
-{
-    struct merge *merge = context;
-    struct outbox *outbox = merge->outbox;
-    uint64_t mark = mark_of(merge->marks, writer_of(journal));
-    raise_mark(outbox->supersedes, writer_of(journal), mark);
-    raise_mark(outbox->supersedes, writer_of(journal), journal->version.hlc);
-    if (mark >= journal->version.hlc)
-        return true;
-    json_auto_t *json = slice_parse(journal->body);
-    JSON_ARRAY_FOREACH (alert, json_object_get(json, "alerts"))
-        merge_alert(outbox, read_alert(alert));
-    if (journal->version.hlc > merge->newest_hlc) {
-        merge->newest_hlc = journal->version.hlc;
-        outbox->delivered_wall_ms = read_number(json, "delivered", INT64_MAX);
-        outbox->failing_wall_ms = read_number(json, "failing", INT64_MAX);
-        (void)outbox_set_error(outbox, field_text(json, "error"));
-    }
-    return true;
-}
-
 void journal_load(const struct store *store, uint64_t receiver, struct outbox *outbox)
 {
     char prefix[ALERTS_KEY_BYTES];
     json_auto_t *marks = marks_of(store, receiver);
-    struct merge merge = {.outbox = outbox, .marks = marks};
+    uint64_t newest_hlc = 0;
     if (!outbox->is_dirty)
         outbox_fini(outbox);
     json_decref(outbox->supersedes);
     outbox->supersedes = json_object();
-    store_each_object(store, prefix_of(receiver, prefix), merge_journal, &merge);
+    STORE_OBJECTS_FOREACH (journal, store, prefix_of(receiver, prefix)) {
+        const uint64_t mark = mark_of(marks, writer_of(journal)), hlc = journal->version.hlc;
+        raise_mark(outbox->supersedes, writer_of(journal), max_u64(mark, hlc));
+        if (mark >= hlc)
+            continue;
+        const struct kube_alert_journal *record = KUBE_OF(alert_journal, journal);
+        KUBE_FOREACH (entry, record->alerts)
+            merge_alert(outbox, read_alert(entry));
+        if (hlc > newest_hlc) {
+            newest_hlc = hlc;
+            outbox->delivered_wall_ms = record->delivered_wall_ms;
+            outbox->failing_wall_ms = record->failing_wall_ms;
+            (void)outbox_set_error(outbox, record->error);
+        }
+    }
 }
 
 /* ---- Writing. The names are in alphabetical order, as canonical JSON requires. */

@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "alerts_internal.h"
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "model/encoding/json_field.h"
 
 #define NAMESPACE_ALERTS_MAX 5
 #define REASON_ALERTS_MAX    20
@@ -80,14 +80,28 @@ enum alert_event alert_pending(const struct alert *alert)
 
 /* ---- Limits */
 
+struct overflow {
+    char key[ALERTS_KEY_BYTES]; /* Of its alert. */
+    const char *namespace_name, *first_summary;
+    size_t problems_count;
+};
+
 struct update {
     struct outbox *outbox;
     struct instant now;
     json_t *group_counts;
     size_t pool_counts[2];
-    /* By the key of its alert, each overflow's namespace and number of problems. */
-    json_t *overflows;
+    struct overflow *overflows; /* Each has a place in a pool, so there are few. */
+    size_t overflows_count, overflows_capacity;
 };
+
+static struct overflow *find_overflow(const struct update *update, const char *key)
+{
+    for (size_t i = 0; i < update->overflows_count; i++)
+        if (strcmp(update->overflows[i].key, key) == 0)
+            return &update->overflows[i];
+    return NULL;
+}
 
 static bool is_of_tenant(const struct alert_text *text)
 {
@@ -136,22 +150,24 @@ static void overflow(struct update *update, const struct alert_text *text)
     char key[ALERTS_KEY_BYTES];
     (void)snprintf(key, sizeof(key), "%s/%s/" OVERFLOW_REASON,
                    is_of_tenant(text) ? "namespace" : "cluster", group_of(text));
-    json_t *entry = json_object_get(update->overflows, key);
+    struct overflow *entry = find_overflow(update, key);
     bool has_place = entry != NULL || outbox_find(update->outbox, key) != NULL;
     bool is_own = has_place || fits_pool(update, text);
     if (!is_own) {
         (void)snprintf(key, sizeof(key), "cluster/%s" OVERFLOW_REASON,
                        is_of_tenant(text) ? "namespaces/" : "");
-        entry = json_object_get(update->overflows, key);
+        entry = find_overflow(update, key);
     } else if (!has_place) {
         update->pool_counts[is_of_tenant(text)]++;
     }
     if (entry == NULL) {
-        entry = json_pack("{s:s, s:s}", "namespace", is_own ? text->namespace_name : "", "first",
-                          text->summary);
-        (void)json_object_set_new(update->overflows, key, entry);
+        MEM_GROW(update->overflows, update->overflows_count, update->overflows_capacity);
+        entry = &update->overflows[update->overflows_count++];
+        *entry = (struct overflow){.namespace_name = is_own ? text->namespace_name : "",
+                                   .first_summary = text->summary};
+        memcpy(entry->key, key, sizeof(key));
     }
-    increment(entry, "count");
+    entry->problems_count++;
 }
 
 /* ---- Starting and ending */
@@ -186,16 +202,16 @@ static void admit(struct update *update, const struct sighting *sighting)
     }
 }
 
-static void start_overflow(struct update *update, const char *key, const json_t *entry)
+static void start_overflow(struct update *update, const struct overflow *entry)
 {
     struct alert_text text = {.key = NULL};
     buf_auto_t summary = BUF_INIT;
-    buf_printf(&summary, "%lld more problems have no alert of their own, such as %s",
-               (long long)field_number(entry, "count", 0), field_text(entry, "first"));
-    alert_text_set(&text, &(struct alerts_problem){.key = key,
+    buf_printf(&summary, "%zu more problems have no alert of their own, such as %s",
+               entry->problems_count, entry->first_summary);
+    alert_text_set(&text, &(struct alerts_problem){.key = entry->key,
                                                    .reason = OVERFLOW_REASON,
                                                    .severity = "error",
-                                                   .namespace_name = field_text(entry, "namespace"),
+                                                   .namespace_name = entry->namespace_name,
                                                    .summary = buf_text(&summary),
                                                    .hint = "See `shoal status`."});
     start(update, &text, OVERFLOW_HOLD_S);
@@ -204,8 +220,7 @@ static void start_overflow(struct update *update, const char *key, const json_t 
 
 static uint64_t clear_ms(const struct alert *alert)
 {
-    uint64_t duration_ms = (uint64_t)alert->hold_s * 1000 << alert->flaps_count;
-    return duration_ms < CLEAR_MS_MAX ? duration_ms : CLEAR_MS_MAX;
+    return backoff_ms(alert->flaps_count + 1, (uint64_t)alert->hold_s * 1000, CLEAR_MS_MAX);
 }
 
 static void end_if_gone(struct update *update, struct alert *alert, bool may_exist)
@@ -235,26 +250,21 @@ static void take_stock(struct update *update)
 
 void outbox_update(struct outbox *outbox, struct watch *watch, struct instant now)
 {
-    struct update update = {
-        .outbox = outbox, .now = now, .group_counts = json_object(), .overflows = json_object()};
-    const char *key;
-    json_t *entry;
+    struct update update = {.outbox = outbox, .now = now, .group_counts = json_object()};
     take_stock(&update);
     for (struct sighting *due = watch_next_due(watch, NULL); due != NULL;
          due = watch_next_due(watch, due))
         admit(&update, due);
-    json_object_foreach(update.overflows, key, entry)
-    {
-        start_overflow(&update, key, entry);
-    }
+    for (size_t i = 0; i < update.overflows_count; i++)
+        start_overflow(&update, &update.overflows[i]);
     OUTBOX_FOREACH (alert, outbox) {
         /* A new sender cannot know about an overflow until the hold times have passed. */
         bool may_exist = watch_may_exist(watch, alert->text.key) ||
-                         json_object_get(update.overflows, alert->text.key) != NULL ||
+                         find_overflow(&update, alert->text.key) != NULL ||
                          (is_overflow(&alert->text) && !watch->is_complete);
         if (alert->ended_wall_ms == 0)
             end_if_gone(&update, alert, may_exist);
     }
     json_decref(update.group_counts);
-    json_decref(update.overflows);
+    mem_free(update.overflows);
 }

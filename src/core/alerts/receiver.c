@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "alerts_internal.h"
-#include "model/encoding/json_slice.h"
 
 bool alerts_format_find(const char *name, enum alerts_format *ret_format)
 {
@@ -20,9 +19,8 @@ bool alerts_format_find(const char *name, enum alerts_format *ret_format)
 enum alerts_format alerts_format_of(struct bytes receiver)
 {
     enum alerts_format format = ALERTS_GENERIC;
-    char name[32];
-    if (slice_text(slice_member(receiver, "format"), name, sizeof(name)))
-        (void)alerts_format_find(name, &format);
+    KUBE_LOCAL(alert_receiver, decoded, receiver);
+    (void)alerts_format_find(decoded->format, &format);
     return format;
 }
 

@@ -5,8 +5,6 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/json_list.h"
-#include "base/json_text.h"
 #include "decode/decoder.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
@@ -76,42 +74,45 @@ static bool is_best_effort(const json_t *pod_spec)
     return true;
 }
 
-static bool scope_holds(const char *scope, const json_t *expression, const json_t *pod_spec)
+static bool scope_holds(enum kube_quota_scope scope,
+                        const struct kube_scoped_resource_selector_requirement *expression,
+                        const json_t *pod_spec)
 {
-    const json_t *values = json_object_get(expression, "values");
-    const char *operator= field_text(expression, "operator");
     const char *class = field_text(pod_spec, "priorityClassName");
-    if (strcmp(scope, "Terminating") == 0)
+    if (scope == KUBE_QUOTA_SCOPE_TERMINATING)
         return json_object_get(pod_spec, "activeDeadlineSeconds") != NULL;
-    if (strcmp(scope, "NotTerminating") == 0)
+    if (scope == KUBE_QUOTA_SCOPE_NOT_TERMINATING)
         return json_object_get(pod_spec, "activeDeadlineSeconds") == NULL;
-    if (strcmp(scope, "BestEffort") == 0)
+    if (scope == KUBE_QUOTA_SCOPE_BEST_EFFORT)
         return is_best_effort(pod_spec);
-    if (strcmp(scope, "NotBestEffort") == 0)
+    if (scope == KUBE_QUOTA_SCOPE_NOT_BEST_EFFORT)
         return !is_best_effort(pod_spec);
     /* The remaining scope is PriorityClass. */
-    if (strcmp(operator, "In") == 0)
-        return json_list_has(values, class);
-    if (strcmp(operator, "NotIn") == 0)
-        return !json_list_has(values, class);
-    return (class[0] != '\0') == (strcmp(operator, "DoesNotExist") != 0);
+    if (expression->operator== KUBE_OPERATOR_IN)
+        return model_strings_contain(&expression->values, class);
+    if (expression->operator== KUBE_OPERATOR_NOT_IN)
+        return !model_strings_contain(&expression->values, class);
+    return (class[0] != '\0') == (expression->operator!= KUBE_OPERATOR_DOES_NOT_EXIST);
 }
 
-static bool in_scope(const json_t *quota, const json_t *pod_spec)
+static bool in_scope(const struct kube_resource_quota *quota, const json_t *pod_spec)
 {
-    const json_t *scopes = field_at(quota, "spec.scopes");
-    const json_t *expressions = field_at(quota, "spec.scopeSelector.matchExpressions");
-    JSON_ARRAY_FOREACH (scope, scopes)
-        if (!scope_holds(json_text(scope), NULL, pod_spec))
+    KUBE_FOREACH (scope, quota->spec->scopes)
+        if (!scope_holds(scope, &kube_scoped_resource_selector_requirement_unset, pod_spec))
             return false;
-    JSON_ARRAY_FOREACH (expression, expressions) {
-        if (!scope_holds(field_text(expression, "scopeName"), expression, pod_spec))
+    KUBE_FOREACH (expression, quota->spec->scope_selector->match_expressions) {
+        if (!scope_holds(expression->scope_name, expression, pod_spec))
             return false;
     }
     return true;
 }
 
 /* ---- Usage */
+
+const json_t *model_quota_pod_spec(const struct model_kind_info *info, json_t *object)
+{
+    return json_object_get(model_pod_template(info, object), "spec");
+}
 
 uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
                           uint32_t nodes_count)
@@ -200,7 +201,7 @@ static uint64_t with_overhead(const json_t *pod_spec, const char *list, const ch
     return amount > UINT64_MAX - overhead ? UINT64_MAX : amount + overhead;
 }
 
-uint64_t model_quota_amount(const json_t *quota, const char *resource,
+uint64_t model_quota_amount(const struct kube_resource_quota *quota, const char *resource,
                             const struct model_quota_object *object)
 {
     const char *list = NULL;
@@ -213,8 +214,7 @@ uint64_t model_quota_amount(const json_t *quota, const char *resource,
                    ? usages[object->info->kind](object->json, resource)
                    : 0;
     }
-    const json_t *pod_spec =
-        json_object_get(model_pod_template(object->info, object->json), "spec");
+    const json_t *pod_spec = model_quota_pod_spec(object->info, object->json);
     if (object->pods_count == 0 || !in_scope(quota, pod_spec) ||
         (object->is_only_object && strcmp(resource, "count/pods") != 0))
         return 0;
@@ -239,15 +239,14 @@ static json_t *mentioned_resources(const json_t *pod_spec)
     return names;
 }
 
-void model_quota_add(const json_t *quota, const struct model_quota_object *object, uint64_t count,
-                     json_t *used)
+void model_quota_add(const struct kube_resource_quota *quota,
+                     const struct model_quota_object *object, uint64_t count, json_t *used)
 {
     /* A quota can have hundreds of resources, and a pod hundreds of containers. */
     json_auto_t *mentioned = mentioned_resources(
-        object->pods_count > 0
-            ? json_object_get(model_pod_template(object->info, object->json), "spec")
-            : NULL);
-    JSON_OBJECT_FOREACH (resource, hard, field_at(quota, "spec.hard")) {
+        object->pods_count > 0 ? model_quota_pod_spec(object->info, object->json) : NULL);
+    KUBE_FOREACH (hard, quota->spec->hard) {
+        const char *resource = hard.key;
         const char *list = NULL, *amount = container_resource(resource, &list);
         const json_t *counted_so_far = json_object_get(used, resource);
         if (amount != NULL && counted_so_far != NULL && json_object_get(mentioned, amount) == NULL)
@@ -259,13 +258,13 @@ void model_quota_add(const json_t *quota, const struct model_quota_object *objec
     }
 }
 
-const char *model_quota_unset_container(const json_t *quota, const char *resource,
+const char *model_quota_unset_container(const struct kube_resource_quota *quota,
+                                        const char *resource,
                                         const struct model_quota_object *object)
 {
     const char *list = NULL, *unset = NULL;
     const char *amount = container_resource(resource, &list);
-    const json_t *pod_spec =
-        json_object_get(model_pod_template(object->info, object->json), "spec");
+    const json_t *pod_spec = model_quota_pod_spec(object->info, object->json);
     /* As in Kubernetes, containers need not specify device resources. */
     if (amount == NULL || strchr(amount, '/') != NULL || object->pods_count == 0 ||
         !in_scope(quota, pod_spec))

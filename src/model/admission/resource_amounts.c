@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/sizes.h"
@@ -11,10 +12,13 @@
 
 uint64_t model_quota_milli(const json_t *quantity)
 {
+    return model_amount_milli(json_text(quantity));
+}
+
+uint64_t model_amount_milli(const char *quantity)
+{
     uint64_t milli = 0;
-    const char *text = json_string_value(quantity);
-    const enum model_quantity_result result =
-        text != NULL ? model_quantity_parse_milli(text, &milli) : MODEL_QUANTITY_SYNTAX;
+    const enum model_quantity_result result = model_quantity_parse_milli(quantity, &milli);
     /* From 9Pi, a valid number of bytes has too many thousandths. */
     return result == MODEL_QUANTITY_OK ? milli : result == MODEL_QUANTITY_TOO_LARGE ? INT64_MAX : 0;
 }

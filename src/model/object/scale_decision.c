@@ -148,19 +148,18 @@ json_t *model_metric_source(const json_t *metric)
     return source;
 }
 
-bool model_metric_needs_adapter(const json_t *metric)
+bool model_metric_needs_adapter(const struct kube_metric_spec *metric)
 {
-    const json_t *object = json_object_get(metric, "object");
-    const char *version = field_text(object, "describedObject.apiVersion");
-    const struct model_kind_info *info = model_kind_find_api(
-        version[0] != '\0' ? version : "v1", field_text(object, "describedObject.kind"));
-    const char *name = field_text(object, "metric.name");
+    const struct kube_object_metric_source *object = metric->object;
+    const char *version = object->described_object->api_version;
+    const struct model_kind_info *info =
+        model_kind_find_api(version[0] != '\0' ? version : "v1", object->described_object->kind);
+    const char *name = object->metric->name;
     const bool counts_requests =
         (info == &model_kind_ingress || info == &model_kind_service) &&
         (strcmp(name, MODEL_METRIC_REQUESTS) == 0 || strcmp(name, MODEL_METRIC_CONCURRENCY) == 0) &&
-        field_at(object, "metric.selector") == NULL;
-    return json_object_get(metric, "resource") == NULL &&
-           json_object_get(metric, "containerResource") == NULL && !counts_requests;
+        !object->metric->selector->is_set;
+    return !metric->resource->is_set && !metric->container_resource->is_set && !counts_requests;
 }
 
 uint64_t model_container_metric_hash(const char *container, const char *resource)

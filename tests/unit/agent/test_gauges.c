@@ -37,8 +37,9 @@ static uint64_t read_gauge(const char *text, size_t size_bytes, const char *sele
     struct gauges gauges = {.count = 0};
     json_t *identifier = json_pack("{s:s, s:o*}", "name", "v:q", "selector",
                                    selector != NULL ? json_loads(selector, 0, NULL) : NULL);
-    gauges_add(&gauges, identifier, 1);
-    gauges_add(&gauges, identifier, 1);
+    KUBE_LOCAL_TREE(metric_identifier, typed, identifier);
+    gauges_add(&gauges, typed, 1);
+    gauges_add(&gauges, typed, 1);
     ck_assert_uint_eq(gauges.count, 1);
     for (size_t at = 0; at < size_bytes; at += piece_bytes)
         gauges_feed(&gauges,

@@ -99,10 +99,11 @@ struct admission_slot *admission_slot_at(struct workload_admission *state, uint3
 /* ---- writes/admitted_usage.c */
 /* Adds what the workload's mutated pods use beyond its template to `used`. */
 void admission_add_usage(const struct control *control, const struct store *store,
-                         const uint8_t workload_uid[static 16], const json_t *quota, json_t *used);
+                         const uint8_t workload_uid[static 16],
+                         const struct kube_resource_quota *quota, json_t *used);
 json_int_t quota_amount_of(const json_t *amounts, const char *resource);
 /* Returns the usage of one pod of the workload, as a new reference. */
-json_t *quota_usage_of(const json_t *quota, struct bytes workload);
+json_t *quota_usage_of(const struct kube_resource_quota *quota, struct bytes workload);
 /* Returns by how much `amounts` exceeds `base`. */
 json_int_t quota_excess_of(const json_t *amounts, const json_t *base, const char *resource);
 /* Adds that excess to `used`, for each resource. */

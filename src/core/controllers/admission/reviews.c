@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -83,10 +84,7 @@ void reviews_send(const struct reconcile_context *ctx, struct review *review,
 
 uint64_t reviews_backoff_ms(uint32_t failures_count)
 {
-    uint64_t delay_ms = BACKOFF_MS_MIN;
-    for (uint32_t i = 1; i < failures_count && delay_ms < BACKOFF_MS_MAX; i++)
-        delay_ms *= 2;
-    return min_u64(delay_ms, BACKOFF_MS_MAX);
+    return backoff_ms(failures_count, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
 }
 
 /* ---- Objects other than pods */

@@ -33,45 +33,39 @@ static void match_previous_templates(const struct reconcile_context *ctx,
         workload->admission->is_matched = matches;
 }
 
-struct survey {
-    const struct reconcile_context *ctx;
-    struct control_workload *workload;
-    const struct slot_assignments *slots;
-    bool is_stale;                  /* The assignments are those of dead nodes. */
-    struct slot_history unrecorded; /* The version of the newest pod that has no record. */
-};
-
-static bool note_pod(void *context, const struct store_assignment_brief *assignment)
+/* Updates the slots from their pods. Returns the version of the newest pod that has no record. */
+static struct slot_history survey_slots(const struct reconcile_context *ctx,
+                                        const struct control_workload *workload,
+                                        const struct slot_assignments *slots)
 {
-    struct survey *survey = context;
-    const struct control_workload *workload = survey->workload;
-    if (assignment->ordinal >= workload->slots_count ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_INTENT ||
-        (workload->controller->per_node && assignment->node != survey->ctx->control->config.node))
-        return true;
-    struct admission_slot *slot = &workload->admission->slots[assignment->ordinal];
-    if (assignment->admission == 0 && assignment->object_generation > survey->unrecorded.generation)
-        survey->unrecorded = (struct slot_history){.generation = assignment->object_generation,
-                                                   .template_hash = assignment->template_hash};
-    if (assignment->admission > slot->used_id)
-        *slot = (struct admission_slot){.used_id = assignment->admission};
-    if (survey->slots[assignment->ordinal].count > 0)
-        slot->lost_boot_ms = 0;
-    else if (survey->is_stale && assignment->admission == slot->used_id && slot->lost_boot_ms == 0)
-        slot->lost_boot_ms = survey->ctx->view->now.boot_ms;
-    return true;
+    struct slot_history unrecorded = {.generation = 0};
+    for (int stale = 0; stale < 2; stale++)
+        STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
+                              .is_stale = stale) {
+            if (pod->ordinal >= workload->slots_count ||
+                pod->state == WIRE_ASSIGNMENT_STATE_INTENT ||
+                (workload->controller->per_node && pod->node != ctx->control->config.node))
+                continue;
+            struct admission_slot *slot = &workload->admission->slots[pod->ordinal];
+            if (pod->admission == 0 && pod->object_generation > unrecorded.generation)
+                unrecorded = (struct slot_history){.generation = pod->object_generation,
+                                                   .template_hash = pod->template_hash};
+            if (pod->admission > slot->used_id)
+                *slot = (struct admission_slot){.used_id = pod->admission};
+            if (slots[pod->ordinal].count > 0)
+                slot->lost_boot_ms = 0;
+            else if (stale && pod->admission == slot->used_id && slot->lost_boot_ms == 0)
+                slot->lost_boot_ms = ctx->view->now.boot_ms;
+        }
+    return unrecorded;
 }
 
 static void note_pods(const struct reconcile_context *ctx, struct control_workload *workload,
                       const struct slot_assignments *slots)
 {
-    struct survey survey = {.ctx = ctx, .workload = workload, .slots = slots};
     (void)admission_slot_at(workload->admission, workload->slots_count);
-    store_each_assignment_brief_of(ctx->view->store, workload->uid, note_pod, &survey);
-    survey.is_stale = true;
-    store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_pod, &survey);
     /* Once such a pod is gone, the API accepts another template with its hash. */
-    const struct slot_history unrecorded = survey.unrecorded;
+    const struct slot_history unrecorded = survey_slots(ctx, workload, slots);
     struct workload_admission *state = workload->admission;
     version_auto_t version = {.spec = NULL};
     if (unrecorded.generation != 0 && unrecorded.template_hash != state->unrecorded_hash &&

@@ -25,12 +25,6 @@ static bool contains(const struct buf *ids, uint64_t id)
                                           compare_u64_items) != NULL;
 }
 
-static bool note_used(void *context, const struct store_assignment_brief *assignment)
-{
-    buf_append(context, &assignment->admission, sizeof(assignment->admission));
-    return true;
-}
-
 static bool is_wanted(const struct control_view *view, const struct control_workload *workload,
                       struct record_name name)
 {
@@ -51,8 +45,10 @@ static struct buf delete_unused(const struct reconcile_context *ctx,
 {
     buf_auto_t used = BUF_INIT;
     struct buf unused = BUF_INIT;
-    store_each_assignment_brief_of(ctx->view->store, workload->uid, note_used, &used);
-    store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_used, &used);
+    for (int stale = 0; stale < 2; stale++)
+        STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
+                              .is_stale = stale)
+            buf_append(&used, &pod->admission, sizeof(pod->admission));
     sort_ids(&used);
     for (const struct record_name *name = names;
          name->id != 0 && unused.size_bytes < UNUSED_MAX * sizeof(name->id); name++) {

@@ -5,12 +5,11 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
 #include "metrics.h"
-#include "model/encoding/json_field.h"
+#include "model/admission/quota.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
-#include "model/validation/canonical.h"
 #include "usage_cache.h"
 
 /* Within these limits, the products in `scaling_propose` do not overflow. */
@@ -57,13 +56,12 @@ static bool read_pod(const struct reading *reading, const struct wire_assignment
 }
 
 /* Pods that have not started do not count, but unlike for CPU usage, unready ones do. */
-static bool add_pod(void *context, const struct wire_assignment *assignment)
+static void add_pod(const struct reading *reading, const struct wire_assignment *assignment)
 {
-    const struct reading *reading = context;
     struct metric_sample *sample = reading->sample;
     uint64_t milli = 0;
     if (assignment->state > WIRE_ASSIGNMENT_STATE_WAITING)
-        return true;
+        return;
     if (assignment->state < WIRE_ASSIGNMENT_STATE_RUNNING) {
         sample->pending_count++;
     } else if (!read_pod(reading, assignment, &milli)) {
@@ -72,19 +70,25 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
         sample->values_count++;
         sample->total_milli = add_saturating(sample->total_milli, milli);
     }
-    return true;
+}
+
+static void add_pods(const struct scale_target *target, const struct store *store,
+                     const struct reading *reading)
+{
+    for (size_t i = 0; i < target->workloads_count; i++)
+        STORE_ASSIGNMENTS_FOREACH (pod, store, .workload_uid = target->workloads[i]->uid)
+            add_pod(reading, pod);
 }
 
 void metric_sample_read(const struct store *store, const struct scale_target *target,
-                        const json_t *report, struct metric_sample *ret_sample)
+                        const struct kube_metric_report *report, struct metric_sample *ret_sample)
 {
-    const json_t *values = json_object_get(report, "values");
-    const bool of_pods = field_at(report, "metric.pods") != NULL;
+    json_auto_t *values = slice_parse(report->values);
+    const bool of_pods = report->metric->pods->is_set;
     json_auto_t *by_pod = json_object();
     uint64_t milli = 0;
     *ret_sample = (struct metric_sample){.values_count = 0};
-    (void)snprintf(ret_sample->problem, sizeof(ret_sample->problem), "%s",
-                   field_text(report, "problem"));
+    (void)snprintf(ret_sample->problem, sizeof(ret_sample->problem), "%s", report->problem);
     for (char *at = ret_sample->problem; *at != '\0'; at++) /* It may end inside a character. */
         *at = *at >= ' ' && *at <= '~' ? *at : '?';
     JSON_ARRAY_FOREACH (item, values) {
@@ -97,44 +101,37 @@ void metric_sample_read(const struct store *store, const struct scale_target *ta
         }
     }
     if (of_pods)
-        scale_target_each_pod(target, store, add_pod,
-                              &(struct reading){.by_pod = by_pod, .sample = ret_sample});
+        add_pods(target, store, &(struct reading){.by_pod = by_pod, .sample = ret_sample});
 }
 
-uint64_t metric_hash(const json_t *identifier)
+uint64_t metric_hash(const struct kube_metric_identifier *identifier)
 {
-    size_t size_bytes = 0;
-    MEM_AUTO char *text = model_dump_generated(identifier, &size_bytes);
-    return hash64(text, size_bytes, 0);
+    return hash64(identifier->json.data, identifier->json.size_bytes, 0);
 }
 
 /* Returns the adapter's sample if it has values. Otherwise, a metric of pods uses what their nodes
  * have scraped, in `scraped`. Returns NULL if there is neither. */
 static const struct metric_sample *find_sample(const struct metric_context *ctx,
-                                               const json_t *metric, struct metric_sample *scraped)
+                                               const struct kube_metric_spec *metric,
+                                               struct metric_sample *scraped)
 {
     const struct object_view *view = ctx->view;
-    const json_t *identifier = field_at(metric, "pods.metric");
+    const struct kube_metric_identifier *identifier = metric->pods->metric;
+    json_auto_t *tree = slice_parse(metric->json);
     const struct metric_sample *sample =
-        autoscalers_sample_of(view->autoscalers, view->object->uid, metric, view->now.boot_ms);
-    if (identifier == NULL || (sample != NULL && sample->values_count > 0))
+        autoscalers_sample_of(view->autoscalers, view->object->uid, tree, view->now.boot_ms);
+    if (!identifier->is_set || (sample != NULL && sample->values_count > 0))
         return sample;
     *scraped = (struct metric_sample){
         .problem = "no pod exposes the metric as a gauge, and no metrics adapter has reported it; "
                    "check the pods' prometheus.io annotations"};
-    scale_target_each_pod(
-        ctx->target, view->store, add_pod,
+    add_pods(
+        ctx->target, view->store,
         &(struct reading){.sample = scraped, .view = view, .metric_hash = metric_hash(identifier)});
     return scraped->values_count > 0 || sample == NULL ? scraped : sample;
 }
 
 /* ---- Evaluation */
-
-static bool count_ready(void *context, const struct store_assignment_brief *assignment)
-{
-    *(uint32_t *)context += assignment->ready && assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING;
-    return true;
-}
 
 /* The load is `used` times `factor`. Large amounts lose their lowest bits. */
 static void set_amounts(struct scaling_load *load, uint64_t used, uint64_t factor, uint64_t target)
@@ -145,24 +142,25 @@ static void set_amounts(struct scaling_load *load, uint64_t used, uint64_t facto
     load->target = load->assumed = target > 0 ? target : 1;
 }
 
-static json_t *shown_metric(const json_t *metric, json_t *current)
+static json_t *shown_metric(const struct kube_metric_spec *metric, json_t *current)
 {
-    json_t *shown = json_deep_copy(metric), *source = model_metric_source(shown);
+    json_t *shown = slice_parse(metric->json), *source = model_metric_source(shown);
     (void)json_object_del(source, "target");
     (void)json_object_set_new(source, "current", current);
     return shown;
 }
 
-void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
+void metric_of_adapter(const struct metric_context *ctx, const struct kube_metric_spec *metric,
                        struct metric_value *ret_value)
 {
-    const json_t *target = json_object_get(model_metric_source(metric), "target");
-    const bool is_average = json_object_get(target, "averageValue") != NULL;
+    const struct kube_metric_target *target = metric->object->is_set ? metric->object->target
+                                              : metric->pods->is_set ? metric->pods->target
+                                                                     : metric->external->target;
+    const bool is_average = target->has_average_value;
     const char *field = is_average ? "averageValue" : "value";
     struct metric_sample scraped;
     const struct metric_sample *sample = find_sample(ctx, metric, &scraped);
     char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
-    uint64_t wanted = 0;
     if (sample == NULL || sample->values_count == 0) {
         *ret_value = (struct metric_value){
             .shown = shown_metric(metric, json_object()),
@@ -174,15 +172,18 @@ void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
     }
     struct scaling_load load = {.missing_count = sample->missing_count,
                                 .unready_count = sample->pending_count};
-    if (json_object_get(metric, "pods") != NULL)
+    if (metric->pods->is_set)
         load.measured_count = sample->values_count;
     else if (ctx->replicas == 0)
         load.measured_count = 1;
     else if (is_average)
         load.measured_count = ctx->replicas;
     else /* A `value` applies to the total, so each ready pod counts as having all of it. */
-        scale_target_each_brief(ctx->target, ctx->view->store, count_ready, &load.measured_count);
-    (void)read_amount(json_object_get(target, field), &wanted);
+        for (size_t i = 0; i < ctx->target->workloads_count; i++)
+            STORE_BRIEFS_FOREACH (pod, ctx->view->store,
+                                  .workload_uid = ctx->target->workloads[i]->uid)
+                load.measured_count += pod->ready && pod->state == WIRE_ASSIGNMENT_STATE_RUNNING;
+    const uint64_t wanted = model_amount_milli(is_average ? target->average_value : target->value);
     set_amounts(&load, sample->total_milli, is_average ? 1 : load.measured_count, wanted);
     uint64_t shown = sample->total_milli / (is_average ? load.measured_count : 1);
     (void)model_quantity_format_milli(shown < INT64_MAX ? shown : INT64_MAX, text);

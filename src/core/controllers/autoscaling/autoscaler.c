@@ -4,10 +4,8 @@
 
 #include <string.h>
 
-#include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "metrics.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
 #include "usage_cache.h"
@@ -15,11 +13,6 @@
 /* How long pods may take to start in a workload without progressDeadlineSeconds. This is the
  * default of that field. */
 #define START_SECONDS_MAX 600
-
-static const json_t *member(const json_t *json, const char *first, const char *second)
-{
-    return json_object_get(json_object_get(json, first), second);
-}
 
 /* ---- Reporting usage and request rates */
 
@@ -84,14 +77,15 @@ static void report_usages(const struct reporter *reporter, uint64_t node,
 
 /* Returns true if any of the requests that the autoscaler counts was open on this node. */
 static bool report_rates(const struct reporter *reporter, uint64_t node,
-                         const struct store_object *autoscaler, const json_t *metrics)
+                         const struct store_object *autoscaler)
 {
     bool is_active = false;
     struct wire_request_rate part[WIRE_USAGE_RATES_COUNT_MAX];
     struct wire_usage usage = {.rates = part};
-    for (size_t i = 0; i < json_array_size(metrics) && i < WIRE_USAGE_RATES_COUNT_MAX; i++) {
+    const struct kube_metric_spec_list metrics = autoscaler_spec(autoscaler)->metrics;
+    for (size_t i = 0; i < metrics.count && i < WIRE_USAGE_RATES_COUNT_MAX; i++) {
         const struct store_object *object =
-            autoscaler_counted(reporter->ctx->view->store, autoscaler, json_array_get(metrics, i));
+            autoscaler_counted(reporter->ctx->view->store, autoscaler, metrics.items[i]);
         for (size_t j = 0; j < reporter->usage->rates_count && object != NULL; j++) {
             const struct wire_request_rate *rate = &reporter->usage->rates[j];
             if (memcmp(rate->object_uid, object->uid, sizeof(object->uid)) != 0)
@@ -105,23 +99,19 @@ static bool report_rates(const struct reporter *reporter, uint64_t node,
     return is_active;
 }
 
-static bool report_autoscaler(void *context, const struct store_object *object)
+static void report_autoscaler(const struct reporter *reporter, const struct store_object *object)
 {
-    const struct reporter *reporter = context;
     const struct reconcile_context *ctx = reporter->ctx;
-    json_auto_t *json = model_body_parse(object->body);
     struct scale_target target;
-    if (scale_target_init_cached(&target, reporter->cache, ctx->view->store, object,
-                                 json_object_get(json, "spec"))) {
+    if (scale_target_init_cached(&target, reporter->cache, ctx->view->store, object)) {
         uint64_t node = object_coordinator(ctx->view, object);
         report_usages(reporter, node, &target);
-        JSON_ARRAY_FOREACH (metric, member(json, "spec", "metrics"))
+        KUBE_FOREACH (metric, autoscaler_spec(object)->metrics)
             report_gauges(reporter, node, &target, metric_gauge_hash(metric));
-        if (report_rates(reporter, node, object, member(json, "spec", "metrics")))
+        if (report_rates(reporter, node, object))
             autoscaler_wake(ctx, object, target.object, reporter->usage->rates[0].is_early);
         scale_target_fini(&target);
     }
-    return true;
 }
 
 void control_report_usage(struct control *control, const struct control_view *view,
@@ -142,9 +132,9 @@ void control_report_usage(struct control *control, const struct control_view *vi
     } else {
         autoscalers_expire(&control->autoscalers, view->now.boot_ms);
     }
-    store_each_object(view->store,
-                      model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix),
-                      report_autoscaler, &reporter);
+    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
+    STORE_OBJECTS_FOREACH (autoscaler, view->store, prefix)
+        report_autoscaler(&reporter, autoscaler);
     scale_cache_fini(&cache);
 }
 
@@ -166,15 +156,13 @@ bool control_coordinates_autoscaler(const struct control *control, const struct 
 void control_report_metric(struct control *control, const struct store *store, const json_t *report,
                            boot_ms_t now_boot_ms)
 {
-    const struct store_object *object =
-        store_object(store, json_text(json_object_get(report, "autoscaler")));
-    json_auto_t *json = object != NULL ? model_body_parse(object->body) : NULL;
-    const json_t *metric = json_object_get(report, "metric");
+    KUBE_LOCAL_TREE(metric_report, decoded, report);
+    const struct store_object *object = store_object(store, decoded->autoscaler);
+    json_auto_t *metric = slice_parse(decoded->metric->json);
     struct scale_target target;
-    if (json != NULL && metric != NULL &&
-        scale_target_init(&target, store, object, json_object_get(json, "spec"))) {
+    if (object != NULL && metric != NULL && scale_target_init(&target, store, object)) {
         metric_sample_read(
-            store, &target, report,
+            store, &target, decoded,
             autoscalers_put_sample(&control->autoscalers, object->uid, metric, now_boot_ms));
         scale_target_fini(&target);
     }
@@ -196,48 +184,33 @@ static const struct scaling_rules rules_down = {
     .policies_count = 1,
 };
 
-static uint32_t number(const json_t *json, const char *key)
+static struct scaling_rules rules_of(const struct kube_hpa_scaling_rules *given,
+                                     struct scaling_rules rules)
 {
-    return (uint32_t)json_integer_value(json_object_get(json, key));
-}
-
-static void take_rules(const json_t *json, struct scaling_rules *rules)
-{
-    const json_t *policies = json_object_get(json, "policies");
-    const char *choice = json_string_value(json_object_get(json, "selectPolicy"));
-    const char *tolerance = json_string_value(json_object_get(json, "tolerance"));
     uint64_t milli = 0;
-    if (json_object_get(json, "stabilizationWindowSeconds") != NULL)
-        rules->window_seconds = number(json, "stabilizationWindowSeconds");
-    if (tolerance != NULL && model_quantity_parse_milli(tolerance, &milli) == MODEL_QUANTITY_OK)
-        rules->tolerance_milli = milli < 1000 ? (uint32_t)milli : 1000;
-    rules->least = choice != NULL && strcmp(choice, "Min") == 0;
-    rules->disabled = choice != NULL && strcmp(choice, "Disabled") == 0;
-    if (json_array_size(policies) == 0)
-        return;
-    rules->policies_count = 0;
-    for (size_t i = 0; i < json_array_size(policies) && i < SCALING_POLICIES_MAX; i++) {
-        const json_t *policy = json_array_get(policies, i);
-        const char *type = json_string_value(json_object_get(policy, "type"));
-        rules->policies[rules->policies_count++] =
-            (struct scaling_policy){.percent = type != NULL && strcmp(type, "Percent") == 0,
-                                    .value = number(policy, "value"),
-                                    .period_seconds = number(policy, "periodSeconds")};
+    if (given->has_stabilization_window_seconds)
+        rules.window_seconds = given->stabilization_window_seconds;
+    if (model_quantity_parse_milli(given->tolerance, &milli) == MODEL_QUANTITY_OK)
+        rules.tolerance_milli = milli < 1000 ? (uint32_t)milli : 1000;
+    rules.least = given->select_policy == KUBE_SELECT_POLICY_MIN;
+    rules.disabled = given->select_policy == KUBE_SELECT_POLICY_DISABLED;
+    for (size_t i = 0; i < given->policies.count && i < SCALING_POLICIES_MAX; i++) {
+        const struct kube_hpa_scaling_policy *policy = given->policies.items[i];
+        rules.policies[i] =
+            (struct scaling_policy){.percent = policy->type == KUBE_SCALING_UNIT_PERCENT,
+                                    .value = policy->value,
+                                    .period_seconds = policy->period_seconds};
+        rules.policies_count = i + 1;
     }
+    return rules;
 }
 
-static struct scaling_spec spec_of(const json_t *json)
+static struct scaling_spec spec_of(const struct kube_horizontal_pod_autoscaler_spec *spec)
 {
-    const json_t *spec = json_object_get(json, "spec");
-    struct scaling_spec scaling = {.replicas_min = number(spec, "minReplicas"),
-                                   .replicas_max = number(spec, "maxReplicas"),
-                                   .up = rules_up,
-                                   .down = rules_down};
-    if (json_object_get(spec, "minReplicas") == NULL)
-        scaling.replicas_min = 1;
-    take_rules(member(spec, "behavior", "scaleUp"), &scaling.up);
-    take_rules(member(spec, "behavior", "scaleDown"), &scaling.down);
-    return scaling;
+    return (struct scaling_spec){.replicas_min = spec->min_replicas,
+                                 .replicas_max = spec->max_replicas,
+                                 .up = rules_of(spec->behavior->scale_up, rules_up),
+                                 .down = rules_of(spec->behavior->scale_down, rules_down)};
 }
 
 /* ---- Deciding */
@@ -250,10 +223,9 @@ static bool is_model(const struct object_view *view, const struct scale_target *
 
 /* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
  * down. As in Kubernetes, it is a failure only if it does that, or if no metric is known. */
-static uint32_t propose(const struct object_view *view, const json_t *metrics,
-                        const struct scale_target *target, const struct model_workload *workload,
-                        const struct scaling_spec *scaling, uint32_t current, bool is_unready,
-                        struct decision *decision)
+static uint32_t propose(const struct object_view *view, const struct scale_target *target,
+                        const struct model_workload *workload, const struct scaling_spec *scaling,
+                        uint32_t current, bool is_unready, struct decision *decision)
 {
     const struct metric_context ctx = {.view = view,
                                        .target = target,
@@ -261,11 +233,11 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
                                        .replicas = current,
                                        .is_model = is_model(view, target)};
     int64_t most = -1;
-    JSON_ARRAY_FOREACH (metric, metrics) {
+    KUBE_FOREACH (metric, autoscaler_spec(view->object)->metrics) {
         struct metric_value value;
         if (model_metric_needs_adapter(metric))
             metric_of_adapter(&ctx, metric, &value);
-        else if (json_object_get(metric, "object") != NULL)
+        else if (metric->object->is_set)
             metric_of_requests(&ctx, metric, autoscaler_counted(view->store, view->object, metric),
                                &value);
         else
@@ -276,7 +248,7 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
             most = replicas > most ? replicas : most;
         } else if (decision->cause == NULL) {
             decision->reason = value.unknown;
-            decision->failed_type = json_text(json_object_get(metric, "type"));
+            decision->failed_type = kube_metric_type_names[metric->type];
             decision->cause = value.lacks_request ? MODEL_CAUSE_NO_REQUEST
                               : is_unready        ? MODEL_CAUSE_NO_READY_POD
                                                   : MODEL_CAUSE_NO_VALUE;
@@ -299,17 +271,21 @@ struct target_readiness {
     bool has_unready;
 };
 
-static bool note_readiness(void *context, const struct store_assignment_brief *assignment)
+static struct target_readiness readiness_of_target(const struct store *store,
+                                                   const struct scale_target *target)
 {
-    struct target_readiness *readiness = context;
-    const struct pod_info pod_info = pod_info_of(assignment);
-    if (pod_info_is_finished(&pod_info) || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
-        return true;
-    if (!assignment->ready)
-        readiness->has_unready = true;
-    else if (readiness->ready_node == 0)
-        readiness->ready_node = pod_info.node;
-    return true;
+    struct target_readiness readiness = {.ready_node = 0};
+    for (size_t i = 0; i < target->workloads_count; i++)
+        STORE_BRIEFS_FOREACH (pod, store, .workload_uid = target->workloads[i]->uid) {
+            const struct pod_info pod_info = pod_info_of(pod);
+            if (pod_info_is_finished(&pod_info) || pod->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+                continue;
+            if (!pod->ready)
+                readiness.has_unready = true;
+            else if (readiness.ready_node == 0)
+                readiness.ready_node = pod_info.node;
+        }
+    return readiness;
 }
 
 static uint64_t start_ms_max_of(const struct model_workload *workload)
@@ -332,7 +308,7 @@ static void decide_for_model(const struct object_view *view, const struct scale_
                              const struct target_readiness *readiness, struct decision *decision)
 {
     const wall_ms_t requested_wall_ms =
-        decision_requested(workload_decision(view->store, target->object->key));
+        decision_of(view->store, target->object->key)->requested_wall_ms;
     if (readiness->ready_node != 0)
         return;
     if (decision->is_unused && !readiness->has_unready && is_coordinator(view) &&
@@ -342,10 +318,9 @@ static void decide_for_model(const struct object_view *view, const struct scale_
 }
 
 static void decide(const struct object_view *view, const struct object_writer *writer,
-                   const json_t *json, const struct scale_target *target,
-                   const struct model_workload *workload)
+                   const struct scale_target *target, const struct model_workload *workload)
 {
-    const struct scaling_spec scaling = spec_of(json);
+    const struct scaling_spec scaling = spec_of(autoscaler_spec(view->object));
     uint32_t current =
         target->is_custom
             ? target->custom_replicas
@@ -353,10 +328,9 @@ static void decide(const struct object_view *view, const struct object_writer *w
                                        target->object->body);
     struct decision decision = {
         .from_replicas = target->custom_replicas, .reason = "", .metrics = json_array()};
-    struct target_readiness readiness = {.ready_node = 0};
-    scale_target_each_brief(target, view->store, note_readiness, &readiness);
+    const struct target_readiness readiness = readiness_of_target(view->store, target);
     uint32_t proposal =
-        propose(view, member(json, "spec", "metrics"), target, workload, &scaling, current,
+        propose(view, target, workload, &scaling, current,
                 readiness.ready_node == 0 && target->workloads_count > 0, &decision);
     if (!is_coordinator(view))
         proposal = current; /* Any metrics that this node still has are out of date. */
@@ -381,20 +355,16 @@ static void decide(const struct object_view *view, const struct object_writer *w
 /* Reconciles an autoscaler. Does nothing while a user has scaled its target to 0. */
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
-    struct error error = ERROR_INIT;
-    struct model_workload workload = {.replicas = 0};
+    static const struct model_workload none;
     struct scale_target target;
-    json_auto_t *json = model_body_parse(view->object->body);
-    if (!autoscaler_release(view, writer, member(json, "spec", "scaleTargetRef")) &&
-        scale_target_init(&target, view->store, view->object, json_object_get(json, "spec"))) {
+    if (!autoscaler_release(view, writer) &&
+        scale_target_init(&target, view->store, view->object)) {
         /* The first workload of a custom object stands for the resource requests of all. */
-        const bool is_decoded =
-            target.workloads_count > 0 &&
-            model_workload_decode(target.workloads[0]->body, &workload, &error) == 0;
-        if (target.is_custom ? target.custom_replicas > 0 : is_decoded && workload.replicas > 0)
-            decide(view, writer, json, &target, &workload);
-        if (is_decoded)
-            model_workload_fini(&workload);
+        const struct model_workload *workload =
+            target.workloads_count > 0 ? MODEL_WORKLOAD_OF(target.workloads[0]) : NULL;
+        workload = workload != NULL ? workload : &none;
+        if ((target.is_custom ? target.custom_replicas : workload->replicas) > 0)
+            decide(view, writer, &target, workload);
         scale_target_fini(&target);
     }
     return view->now.boot_ms + SCALING_STEP_MS;

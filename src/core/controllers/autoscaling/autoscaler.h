@@ -25,8 +25,9 @@ void decision_write(const struct object_writer *writer, const struct store_objec
                     const struct store_object *target, const struct decision *decision,
                     uint32_t current);
 
-/* decisions.c: returns the `requested_wall_ms` of a stored decision. */
-wall_ms_t decision_requested(struct bytes body);
+/* decisions.c: returns the stored decision for a target. It may be unset. */
+const struct kube_scale_decision_spec *decision_of(const struct store *store,
+                                                   const char *target_key);
 
 /* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early` is that of
  * the report. */
@@ -37,9 +38,8 @@ void autoscaler_follow_model(const struct reconcile_context *ctx,
                              struct control_workload *workload);
 /* wake.c: schedules the workloads that the autoscaler at `key` may make models. */
 void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
-/* wake.c: deletes a decision of 0 that the autoscaler made for an object that `reference` no longer
+/* wake.c: deletes a decision of 0 that the autoscaler made for an object that it no longer
  * names, because nothing could wake that object. Returns true if it has written. */
-bool autoscaler_release(const struct object_view *view, const struct object_writer *writer,
-                        const json_t *reference);
+bool autoscaler_release(const struct object_view *view, const struct object_writer *writer);
 
 #endif

@@ -4,10 +4,8 @@
 #include <string.h>
 
 #include "autoscaler.h"
+#include "base/bytes.h"
 #include "base/memory_auto.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
@@ -29,8 +27,7 @@ static bool has_rival(const struct object_writer *writer, const struct store_obj
         memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0)
         return false;
     const struct store_object *rival = store_object_by_uid(store, owners[0].uid);
-    json_auto_t *json = rival != NULL ? model_body_parse(rival->body) : NULL;
-    if (json == NULL || !scale_target_init(&theirs, store, rival, json_object_get(json, "spec")))
+    if (rival == NULL || !scale_target_init(&theirs, store, rival))
         return false;
     const bool is_same = strcmp(theirs.object->key, target->key) == 0;
     scale_target_fini(&theirs);
@@ -49,25 +46,24 @@ static json_t *decision_owners(const struct object_writer *writer, const struct 
     return json_pack("[o, o*]", model_owner_reference(&writer->key, writer->uid), second);
 }
 
-static json_t *decision_failure(const struct decision *decision, const json_t *before,
+static json_t *decision_failure(const struct decision *decision,
+                                const struct kube_scale_decision_spec *before,
                                 wall_ms_t now_wall_ms)
 {
     if (decision->cause == NULL)
         return NULL;
-    const bool continues = strcmp(field_text(before, "spec.failure.cause"), decision->cause) == 0;
-    const json_int_t since =
-        continues ? field_number(before, "spec.failure.since", 0) : (json_int_t)now_wall_ms;
+    const bool continues = strcmp(before->failure->cause, decision->cause) == 0;
+    const json_int_t since = (json_int_t)(continues ? before->failure->since_wall_ms : now_wall_ms);
     return json_pack("{s:s, s:s, s:I}", "type", decision->failed_type, "cause", decision->cause,
                      "since", since);
 }
 
 static json_t *decision_spec(const struct decision *decision, struct bytes target,
-                             const json_t *before, wall_ms_t now_wall_ms)
+                             const struct kube_scale_decision_spec *before, wall_ms_t now_wall_ms)
 {
     char node[17];
     const bool is_custom = decision->from_replicas > 0;
-    const int64_t known = model_scale_basis(target),
-                  earlier = field_number(before, "spec.basis", 0);
+    const int64_t known = model_scale_basis(target), earlier = before->basis;
     const int64_t basis = earlier > known && earlier >= MODEL_BASIS_ORDERED_MIN ? earlier : known;
     (void)snprintf(node, sizeof(node), "%016" PRIx64, decision->node);
     return json_pack(
@@ -80,37 +76,41 @@ static json_t *decision_spec(const struct decision *decision, struct bytes targe
                                          : NULL);
 }
 
-wall_ms_t decision_requested(struct bytes body)
+const struct kube_scale_decision_spec *decision_of(const struct store *store,
+                                                   const char *target_key)
 {
-    json_auto_t *json = slice_parse(slice_member(slice_from_member(body, "spec"), "requested"));
-    return (wall_ms_t)json_integer_value(json);
-}
-
-static bool differ_at(const json_t *a, const json_t *b, const char *path)
-{
-    return field_at(a, path) != field_at(b, path) &&
-           !json_equal(field_at(a, path), field_at(b, path));
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    return KUBE_OF(scale_decision,
+                   model_decision_key(target_key, key) ? store_object(store, key) : NULL)
+        ->spec;
 }
 
 /* Returns true if a decision that does not change the count must be written anyway. */
-static bool needs_refresh(const struct control_view *view, uint64_t before_hlc,
-                          const json_t *before, const json_t *after)
+static bool needs_refresh(const struct control_view *view, const struct store_object *stored,
+                          struct bytes body)
 {
-    return differ_at(before, after, "spec.replicas") || differ_at(before, after, "spec.basis") ||
-           differ_at(before, after, "spec.failure") || differ_at(before, after, "spec.limit") ||
-           differ_at(before, after, "spec.requested") ||
-           differ_at(before, after, "metadata.ownerReferences") ||
-           (differ_at(before, after, "spec.currentMetrics") &&
-            store_written_wall_ms(view->store, view->now, before_hlc) + SHOW_AGAIN_MS <=
+    const struct kube_scale_decision *before = KUBE_OF(scale_decision, stored);
+    KUBE_LOCAL(scale_decision, after, body);
+    const struct kube_scale_decision_spec *a = before->spec, *b = after->spec;
+    return a->replicas != b->replicas || a->basis != b->basis ||
+           !bytes_equal(a->failure->json, b->failure->json) || strcmp(a->limit, b->limit) != 0 ||
+           a->requested_wall_ms != b->requested_wall_ms ||
+           !bytes_equal(before->metadata->owner_references, after->metadata->owner_references) ||
+           (!bytes_equal(a->current_metrics, b->current_metrics) &&
+            store_written_wall_ms(view->store, view->now, stored->version.hlc) + SHOW_AGAIN_MS <=
                 view->now.wall_ms);
 }
 
-static void submit_decision(const struct object_writer *writer, const char *key, json_t *document)
+/* `refreshed` is the stored decision if the count stays the same, or else NULL. */
+static void submit_decision(const struct object_writer *writer, const char *key, json_t *document,
+                            const struct store_object *refreshed)
 {
     const struct store *store = writer->ctx->view->store;
     struct control_write write = {.key = key};
     MEM_AUTO char *body = model_dump_generated(document, &write.body.size_bytes);
     write.body.data = (const uint8_t *)body;
+    if (refreshed != NULL && !needs_refresh(writer->ctx->view, refreshed, write.body))
+        return;
     object_derive_uid(writer->uid, key, store_last_deletion(store, key), write.uid);
     if (store_object(store, key) != NULL || !store_has_tombstone(store, key, write.uid))
         object_submit(writer, &write);
@@ -133,12 +133,12 @@ void decision_write(const struct object_writer *writer, const struct store_objec
         return;
     if (stored != NULL && has_rival(writer, target, stored->body))
         return;
-    json_auto_t *before = stored != NULL ? model_body_parse(stored->body) : NULL;
+    const struct kube_scale_decision_spec *before = KUBE_OF(scale_decision, stored)->spec;
     json_auto_t *after = json_pack(
         "{s:s, s:s, s:{s:s, s:s, s:o}, s:o}", "apiVersion", "shoal.dev/v1", "kind", "ScaleDecision",
         "metadata", "name", strrchr(key, '/') + 1, "namespace", target_key.namespace_name,
         "ownerReferences", decision_owners(writer, &target_key, target->uid, decision), "spec",
         decision_spec(decision, target->body, before, view->now.wall_ms));
-    if (after != NULL && (!is_refresh || needs_refresh(view, stored->version.hlc, before, after)))
-        submit_decision(writer, key, after);
+    if (after != NULL)
+        submit_decision(writer, key, after, is_refresh ? stored : NULL);
 }

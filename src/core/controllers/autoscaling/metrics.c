@@ -4,22 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bytes.h"
-#include "base/json_text.h"
 #include "base/minmax.h"
 #include "control_internal.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/sizes.h"
-#include "model/pod/status.h"
 #include "model/units/quantity.h"
 #include "usage_cache.h"
-
-static uint64_t percent_of(const json_t *target)
-{
-    return (uint64_t)json_integer_value(json_object_get(target, "averageUtilization"));
-}
 
 /* ---- Pod usage */
 
@@ -45,13 +36,12 @@ static bool read_usage(const struct counting *counting, const uint8_t pod_uid[st
     return true;
 }
 
-static bool count_pod(void *context, const struct store_assignment_brief *assignment)
+static void count_pod(struct counting *counting, const struct store_assignment_brief *assignment)
 {
-    struct counting *counting = context;
     const struct pod_info pod_info = pod_info_of(assignment);
     uint64_t used = 0;
     if (pod_info_is_finished(&pod_info) || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
-        return true;
+        return;
     if (!assignment->ready) {
         counting->load.unready_count++;
     } else if (!read_usage(counting, assignment->pod_uid, &used)) {
@@ -60,17 +50,17 @@ static bool count_pod(void *context, const struct store_assignment_brief *assign
         counting->load.measured_count++;
         counting->load.used += min_u64(used, UINT32_MAX);
     }
-    return true;
 }
 
 /* Returns the per-pod target in millicores or KiB; 0 if it is a percentage of a resource that is
  * not requested. */
-static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t requested)
+static uint64_t target_of_pod(const struct kube_metric_target *target, bool is_memory,
+                              uint64_t requested)
 {
     uint64_t amount = 0;
-    const char *value = json_string_value(json_object_get(target, "averageValue"));
-    if (value == NULL) {
-        amount = requested * percent_of(target) / 100;
+    const char *value = target->average_value;
+    if (!target->has_average_value) {
+        amount = requested * target->average_utilization / 100;
         return amount > 0 || requested == 0 ? amount : 1;
     }
     if (is_memory) {
@@ -82,8 +72,8 @@ static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t req
     return amount > 0 ? amount : 1;
 }
 
-static json_t *shown_resource(const json_t *source, const struct counting *counting,
-                              uint64_t requested)
+static json_t *shown_resource(const char *name, const char *container,
+                              const struct counting *counting, uint64_t requested)
 {
     const struct scaling_load *load = &counting->load;
     json_t *current = json_object();
@@ -97,61 +87,61 @@ static json_t *shown_resource(const json_t *source, const struct counting *count
             (void)json_object_set_new(current, "averageUtilization",
                                       json_integer((json_int_t)(average * 100 / requested)));
     }
-    json_t *container = json_object_get(source, "container");
-    return json_pack("{s:s, s:{s:s, s:O*, s:o}}", "type",
+    return json_pack("{s:s, s:{s:s, s:s*, s:o}}", "type",
                      container != NULL ? "ContainerResource" : "Resource",
-                     container != NULL ? "containerResource" : "resource", "name",
-                     field_text(source, "name"), "container", container, "current", current);
+                     container != NULL ? "containerResource" : "resource", "name", name,
+                     "container", container, "current", current);
 }
 
-uint64_t metric_gauge_hash(const json_t *metric)
+uint64_t metric_gauge_hash(const struct kube_metric_spec *metric)
 {
-    const json_t *source = json_object_get(metric, "containerResource");
-    if (source != NULL)
-        return model_container_metric_hash(field_text(source, "container"),
-                                           field_text(source, "name"));
-    return json_object_get(metric, "pods") != NULL ? metric_hash(field_at(metric, "pods.metric"))
-                                                   : 0;
+    const struct kube_container_resource_metric_source *source = metric->container_resource;
+    if (source->is_set)
+        return model_container_metric_hash(source->container, source->name);
+    return metric->pods->is_set ? metric_hash(metric->pods->metric) : 0;
 }
 
-/* Returns the request of a pod or of the source's container, in millicores or KiB. */
-static uint64_t request_of_source(const struct metric_context *ctx, const json_t *source,
+/* Returns the request of the container `name`, or else of the pod, in millicores or KiB. */
+static uint64_t request_of_source(const struct metric_context *ctx, const char *name,
                                   bool is_memory)
 {
-    const char *name = json_string_value(json_object_get(source, "container"));
     struct container_size size = {.cpu_request_milli = ctx->workload->requests.cpu_milli,
                                   .memory_request_bytes = ctx->workload->requests.memory_bytes};
     if (name != NULL && ctx->target->workloads_count > 0) {
-        json_auto_t *workload = model_body_parse(ctx->target->workloads[0]->body);
-        const json_t *spec = field_at(workload, "spec.template.spec");
-        size = model_container_size(model_pod_container(
-            spec != NULL ? spec : json_object_get(workload, "spec"), bytes_of_string(name)));
+        const struct kube_pod_outline_spec *pod = pod_outline_of(ctx->target->workloads[0])->spec;
+        const struct kube_container_outline *found = KUBE_FIND(pod->containers, name, name);
+        found = found != NULL ? found : KUBE_FIND(pod->init_containers, name, name);
+        json_auto_t *container = found != NULL ? slice_parse(found->json) : NULL;
+        size = model_container_size(container);
     }
     return is_memory ? size.memory_request_bytes >> 10 : size.cpu_request_milli;
 }
 
-void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
+void metric_of_pods(const struct metric_context *ctx, const struct kube_metric_spec *metric,
                     struct metric_value *ret_value)
 {
-    const json_t *resource = model_metric_source(metric);
-    const char *name = json_text(json_object_get(resource, "name"));
+    const struct kube_container_resource_metric_source *one = metric->container_resource;
+    const char *name = one->is_set ? one->name : metric->resource->name;
+    const char *container = one->is_set ? one->container : NULL;
     struct counting counting = {.view = ctx->view,
                                 .is_memory = strcmp(name, "memory") == 0,
                                 .container_hash = metric_gauge_hash(metric)};
     struct scaling_load *load = &counting.load;
-    const uint64_t requested = request_of_source(ctx, resource, counting.is_memory);
+    const uint64_t requested = request_of_source(ctx, container, counting.is_memory);
     if (!counting.is_memory && strcmp(name, "cpu") != 0) {
         *ret_value =
-            (struct metric_value){.shown = shown_resource(resource, &counting, 0),
+            (struct metric_value){.shown = shown_resource(name, container, &counting, 0),
                                   .unknown = "only the resources cpu and memory are measured"};
         return;
     }
-    scale_target_each_brief(ctx->target, ctx->view->store, count_pod, &counting);
-    load->target =
-        target_of_pod(json_object_get(resource, "target"), counting.is_memory, requested);
+    for (size_t i = 0; i < ctx->target->workloads_count; i++)
+        STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = ctx->target->workloads[i]->uid)
+            count_pod(&counting, pod);
+    load->target = target_of_pod(one->is_set ? one->target : metric->resource->target,
+                                 counting.is_memory, requested);
     load->assumed = load->target > requested ? load->target : requested;
-    *ret_value = (struct metric_value){.load = *load,
-                                       .shown = shown_resource(resource, &counting, requested)};
+    *ret_value = (struct metric_value){
+        .load = *load, .shown = shown_resource(name, container, &counting, requested)};
     ret_value->lacks_request = ctx->target->workloads_count > 0 && load->target == 0;
     if (ctx->target->workloads_count == 0)
         ret_value->unknown = "no pod matches the selector of the scale subresource";
@@ -164,27 +154,26 @@ void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
 
 /* ---- Requests */
 
-static json_t *shown_requests(const json_t *object, bool average, bool heard, uint64_t milli)
+static json_t *shown_requests(const struct kube_object_metric_source *object, bool average,
+                              bool heard, uint64_t milli)
 {
     json_t *current = json_object();
     char text[32];
     (void)snprintf(text, sizeof(text), "%" PRIu64 "m", milli);
     if (heard)
         (void)json_object_set_new(current, average ? "averageValue" : "value", json_string(text));
-    return json_pack("{s:s, s:{s:O, s:O, s:o}}", "type", "Object", "object", "metric",
-                     json_object_get(object, "metric"), "describedObject",
-                     json_object_get(object, "describedObject"), "current", current);
+    return json_pack("{s:s, s:{s:o, s:o, s:o}}", "type", "Object", "object", "metric",
+                     slice_parse(object->metric->json), "describedObject",
+                     slice_parse(object->described_object->json), "current", current);
 }
 
 /* A `value` target applies to the total, as in Kubernetes. Each pod is therefore
  * treated as receiving all requests. */
-void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
+void metric_of_requests(const struct metric_context *ctx, const struct kube_metric_spec *metric,
                         const struct store_object *counted, struct metric_value *ret_value)
 {
-    const json_t *object = json_object_get(metric, "object");
-    const json_t *target = json_object_get(object, "target");
-    const char *average = json_string_value(json_object_get(target, "averageValue"));
-    const char *value = json_text(json_object_get(target, "value"));
+    const struct kube_object_metric_source *object = metric->object;
+    const bool average = object->target->has_average_value;
     struct request_load load = {.requests_milli = 0};
     uint64_t wanted = 0, pods = ctx->replicas > 0 ? ctx->replicas : 1;
     bool heard = counted != NULL && autoscalers_rate_of(ctx->view->autoscalers, counted->uid,
@@ -195,18 +184,18 @@ void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
         load = (struct request_load){.requests_milli = 0};
     else if (ctx->is_model)
         load.requests_milli -= min_u64(load.rejected_milli, load.requests_milli);
-    uint64_t milli = strcmp(field_text(object, "metric.name"), MODEL_METRIC_CONCURRENCY) == 0
+    uint64_t milli = strcmp(object->metric->name, MODEL_METRIC_CONCURRENCY) == 0
                          ? load.concurrent_milli
                          : load.requests_milli;
     if (milli == 0 && load.concurrent_milli > 0)
         milli = 1; /* A request that has not finished needs a pod too. */
-    (void)model_quantity_parse_milli(average != NULL ? average : value, &wanted);
-    *ret_value =
-        (struct metric_value){.load = {.used = average != NULL ? milli : milli * pods,
-                                       .measured_count = heard ? (uint32_t)pods : 0,
-                                       .target = wanted > 0 ? wanted : 1},
-                              .shown = shown_requests(object, average != NULL, heard,
-                                                      average != NULL ? milli / pods : milli)};
+    (void)model_quantity_parse_milli(
+        average ? object->target->average_value : object->target->value, &wanted);
+    *ret_value = (struct metric_value){
+        .load = {.used = average ? milli : milli * pods,
+                 .measured_count = heard ? (uint32_t)pods : 0,
+                 .target = wanted > 0 ? wanted : 1},
+        .shown = shown_requests(object, average, heard, average ? milli / pods : milli)};
     if (counted == NULL)
         ret_value->unknown = "the metric's described object does not exist";
     else if (!heard)

@@ -27,26 +27,26 @@ struct metric_value {
 };
 
 /* Returns the `metric_hash` of the gauges that the pods' nodes report for a metric, or 0. */
-uint64_t metric_gauge_hash(const json_t *metric);
+uint64_t metric_gauge_hash(const struct kube_metric_spec *metric);
 /* Evaluates a "Resource" or "ContainerResource" metric: the CPU or memory usage of the pods, or of
  * one container of each. */
-void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
+void metric_of_pods(const struct metric_context *ctx, const struct kube_metric_spec *metric,
                     struct metric_value *ret_value);
 /* Evaluates an "Object" metric: the rate or concurrency of the requests that the ingress proxies
  * forward for `counted`, an Ingress or a Service. `counted` is NULL if the object does not exist.
  */
-void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
+void metric_of_requests(const struct metric_context *ctx, const struct kube_metric_spec *metric,
                         const struct store_object *counted, struct metric_value *ret_value);
 
 /* ---- adapter_metrics.c */
 struct metric_sample;
 /* Reduces an adapter's report (shoal/autoscaling.h). */
 void metric_sample_read(const struct store *store, const struct scale_target *target,
-                        const json_t *report, struct metric_sample *ret_sample);
+                        const struct kube_metric_report *report, struct metric_sample *ret_sample);
 /* Identifies a MetricIdentifier in a `struct wire_pod_metric`. */
-uint64_t metric_hash(const json_t *identifier);
+uint64_t metric_hash(const struct kube_metric_identifier *identifier);
 /* Evaluates a "Pods", "Object" or "External" metric from its last sample. */
-void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
+void metric_of_adapter(const struct metric_context *ctx, const struct kube_metric_spec *metric,
                        struct metric_value *ret_value);
 
 #endif

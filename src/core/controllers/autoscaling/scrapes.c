@@ -1,9 +1,6 @@
 /* Lists the metrics that this node should scrape from its pods (proto/placement.md 8.2). */
 #include "autoscaler.h"
-#include "base/json_foreach.h"
 #include "metrics.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
 
 /* Any number of autoscalers can name one target, and each pod gets a copy of each identifier. */
 #define METRICS_PER_WORKLOAD_MAX 8
@@ -11,11 +8,9 @@
 
 struct search {
     const struct control *control;
-    const struct store *store;
-    void (*visit)(void *context, const uint8_t pod_uid[static 16], const json_t *identifier,
-                  uint64_t hash);
+    void (*visit)(void *context, const uint8_t pod_uid[static 16],
+                  const struct kube_metric_identifier *identifier, uint64_t hash);
     void *context;
-    struct scale_cache *cache;
     json_t *visited; /* Maps the key of a workload to the set of its metrics' hashes. */
 };
 
@@ -32,7 +27,7 @@ static bool add_metric(json_t *visited, const char *key, uint64_t hash)
 }
 
 static void visit_pods(const struct search *search, const struct scale_target *target,
-                       const json_t *identifier)
+                       const struct kube_metric_identifier *identifier)
 {
     const uint64_t hash = metric_hash(identifier);
     for (size_t i = 0; i < target->workloads_count; i++) {
@@ -47,35 +42,27 @@ static void visit_pods(const struct search *search, const struct scale_target *t
     }
 }
 
-static bool visit_autoscaler(void *context, const struct store_object *autoscaler)
-{
-    const struct search *search = context;
-    json_auto_t *spec = slice_parse(slice_member(autoscaler->body, "spec"));
-    const json_t *metrics = json_object_get(spec, "metrics");
-    struct scale_target target;
-    if (field_find(metrics, "type", "Pods") != NULL &&
-        scale_target_init_cached(&target, search->cache, search->store, autoscaler, spec)) {
-        JSON_ARRAY_FOREACH (metric, metrics) {
-            const json_t *identifier = field_at(metric, "pods.metric");
-            if (identifier != NULL &&
-                json_dumpb(identifier, NULL, 0, JSON_COMPACT) <= IDENTIFIER_BYTES_MAX)
-                visit_pods(search, &target, identifier);
-        }
-        scale_target_fini(&target);
-    }
-    return true;
-}
-
 void control_each_scrape(const struct control *control, const struct store *store,
                          void (*visit)(void *context, const uint8_t pod_uid[static 16],
-                                       const json_t *identifier, uint64_t hash),
+                                       const struct kube_metric_identifier *identifier,
+                                       uint64_t hash),
                          void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct scale_cache cache = {.node = control->config.node};
-    struct search search = {control, store, visit, context, &cache, json_object()};
-    store_each_object(store, model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
-                      visit_autoscaler, &search);
+    struct search search = {control, visit, context, json_object()};
+    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix);
+    STORE_OBJECTS_FOREACH (autoscaler, store, prefix) {
+        struct scale_target target = {.object = NULL};
+        KUBE_FOREACH (metric, autoscaler_spec(autoscaler)->metrics) {
+            const struct kube_metric_identifier *identifier = metric->pods->metric;
+            if (identifier->is_set && identifier->json.size_bytes <= IDENTIFIER_BYTES_MAX &&
+                (target.object != NULL ||
+                 scale_target_init_cached(&target, &cache, store, autoscaler)))
+                visit_pods(&search, &target, identifier);
+        }
+        scale_target_fini(&target);
+    }
     json_decref(search.visited);
     scale_cache_fini(&cache);
 }

@@ -5,11 +5,7 @@
 
 #include "autoscaler.h"
 #include "base/ascii.h"
-#include "base/json_foreach.h"
 #include "base/minmax.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
-#include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
@@ -21,12 +17,10 @@ static void override_decision(const struct reconcile_context *ctx,
                               const struct store_object *autoscaler,
                               const struct store_object *target, struct decision decision)
 {
-    const struct bytes before = workload_decision(ctx->view->store, target->key);
     struct object_outcome outcome = {.failed = false};
     struct object_writer writer = {
         .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
-    decision.metrics =
-        slice_parse(slice_member(slice_from_member(before, "spec"), "currentMetrics"));
+    decision.metrics = slice_parse(decision_of(ctx->view->store, target->key)->current_metrics);
     memcpy(writer.uid, autoscaler->uid, sizeof(writer.uid));
     if (model_key_parse(autoscaler->key, &writer.key))
         decision_write(&writer, autoscaler, target, &decision, UINT32_MAX);
@@ -37,22 +31,17 @@ struct model_pods {
     uint32_t active_count, started_count, spare_count;
 };
 
-static bool count_model_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct model_pods *pods = context;
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return true;
-    pods->active_count++;
-    pods->started_count += assignment->state != WIRE_ASSIGNMENT_STATE_INTENT;
-    pods->spare_count += assignment->turn == WIRE_TURN_SPARE;
-    return true;
-}
-
 static struct model_pods count_model_pods(const struct store *store, const uint8_t uid[static 16])
 {
     struct model_pods pods = {.active_count = 0};
-    store_each_assignment_of(store, uid, count_model_pod, &pods);
+    STORE_ASSIGNMENTS_FOREACH (pod, store, .workload_uid = uid) {
+        if (pod->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+            pod->state == WIRE_ASSIGNMENT_STATE_FAILED)
+            continue;
+        pods.active_count++;
+        pods.started_count += pod->state != WIRE_ASSIGNMENT_STATE_INTENT;
+        pods.spare_count += pod->turn == WIRE_TURN_SPARE;
+    }
     return pods;
 }
 
@@ -67,7 +56,8 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
      * the requests that a model served before it yielded. */
     if (!model_decision_key(target->key, key) || !ctx->view->may_heal || (is_model && !is_early))
         return;
-    const bool lacks_pod = is_model && decision_requested(before) == 0 &&
+    const bool lacks_pod = is_model &&
+                           decision_of(ctx->view->store, target->key)->requested_wall_ms == 0 &&
                            count_model_pods(ctx->view->store, target->uid).active_count == 0;
     if (!lacks_pod && !model_is_idle(before, target->body))
         return;
@@ -82,35 +72,28 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
         ctx->output->send_offers(ctx->output->context, decision.node, key, NULL, 0, false);
 }
 
-static bool wakes_on_requests(const json_t *spec)
+/* Returns the target if the autoscaler may scale it to zero, and no user has done so; or NULL. */
+static const struct store_object *on_demand_target(const struct store *store,
+                                                   const struct store_object *autoscaler)
 {
-    if (strcmp(field_text(spec, "behavior.scaleDown.selectPolicy"), "Disabled") == 0)
-        return false;
-    JSON_ARRAY_FOREACH (metric, json_object_get(spec, "metrics"))
-        if (json_object_get(metric, "object") != NULL && !model_metric_needs_adapter(metric))
-            return true;
-    return false;
+    const struct store_object *target = autoscaler_spec(autoscaler)->min_replicas == 0
+                                            ? autoscaler_scaled(store, autoscaler)
+                                            : NULL;
+    return KUBE_OF(workload_outline, target)->spec->replicas > 0 ? target : NULL;
 }
 
-struct model_search {
-    const struct store *store;
-    const struct control_workload *workload;
-    const struct store_object *autoscaler;
-};
-
-static bool find_waking_autoscaler(void *context, const struct store_object *autoscaler)
+static bool wakes_workload(const struct store *store, const struct store_object *autoscaler,
+                           const struct control_workload *workload)
 {
-    struct model_search *search = context;
-    if (!model_spec_is_zero(autoscaler->body, "minReplicas") ||
-        !model_json_contains(autoscaler->body, strrchr(search->workload->key, '/') + 1, 0))
-        return true;
-    json_auto_t *spec = slice_parse(slice_member(autoscaler->body, "spec"));
-    const struct store_object *target = scale_reference_find(
-        search->store, autoscaler, json_object_get(spec, "scaleTargetRef"), "apps/v1");
-    if (target != NULL && memcmp(target->uid, search->workload->uid, sizeof(target->uid)) == 0 &&
-        model_stored_replicas(target->body) > 0 && wakes_on_requests(spec))
-        search->autoscaler = autoscaler;
-    return search->autoscaler == NULL;
+    const struct kube_horizontal_pod_autoscaler_spec *spec = autoscaler_spec(autoscaler);
+    if (strcmp(spec->scale_target_ref->name, workload->spec->name) != 0 ||
+        spec->behavior->scale_down->select_policy == KUBE_SELECT_POLICY_DISABLED)
+        return false;
+    const struct store_object *target = on_demand_target(store, autoscaler);
+    KUBE_FOREACH (metric, spec->metrics)
+        if (metric->object->is_set && !model_metric_needs_adapter(metric))
+            return target != NULL && memcmp(target->uid, workload->uid, sizeof(target->uid)) == 0;
+    return false;
 }
 
 /* Returns the autoscaler that makes the workload a model, or NULL. One that is older than its
@@ -118,7 +101,6 @@ static bool find_waking_autoscaler(void *context, const struct store_object *aut
 static const struct store_object *autoscaler_of_model(const struct store *store,
                                                       const struct control_workload *workload)
 {
-    struct model_search search = {store, workload, NULL};
     struct model_owner owners[MODEL_OWNERS_MAX];
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!workload->spec_valid || workload->terminating || !workload->has_devices ||
@@ -130,13 +112,13 @@ static const struct store_object *autoscaler_of_model(const struct store *store,
             ? store_object_by_uid(store, owners[0].uid)
             : NULL;
     if (owner != NULL)
-        (void)find_waking_autoscaler(&search, owner);
-    else
-        store_each_object(store,
-                          model_key_prefix(&model_kind_horizontalpodautoscaler,
-                                           workload->spec->namespace_name, prefix),
-                          find_waking_autoscaler, &search);
-    return search.autoscaler;
+        return wakes_workload(store, owner, workload) ? owner : NULL;
+    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, workload->spec->namespace_name,
+                           prefix);
+    STORE_OBJECTS_FOREACH (autoscaler, store, prefix)
+        if (wakes_workload(store, autoscaler, workload))
+            return autoscaler;
+    return NULL;
 }
 
 void autoscaler_follow_model(const struct reconcile_context *ctx, struct control_workload *workload)
@@ -167,8 +149,7 @@ void autoscaler_follow_model(const struct reconcile_context *ctx, struct control
                                             .reason = "a pod has yielded its devices",
                                             .node = control->config.node});
     } else if (pods.started_count == 0) {
-        workload->yielding.requested_wall_ms =
-            decision_requested(workload_decision(store, workload->key));
+        workload->yielding.requested_wall_ms = decision_of(store, workload->key)->requested_wall_ms;
         workload->yielding.precedes_until_boot_ms = before.precedes_until_boot_ms;
     }
 }
@@ -209,11 +190,9 @@ static void note_abandoned(void *context, const char *key)
         (void)snprintf(abandoned->found, sizeof(abandoned->found), "%s", key);
 }
 
-bool autoscaler_release(const struct object_view *view, const struct object_writer *writer,
-                        const json_t *reference)
+bool autoscaler_release(const struct object_view *view, const struct object_writer *writer)
 {
-    const struct store_object *target =
-        scale_reference_find(view->store, view->object, reference, "apps/v1");
+    const struct store_object *target = autoscaler_scaled(view->store, view->object);
     struct abandoned abandoned = {.store = view->store,
                                   .target_key = target != NULL ? target->key : ""};
     object_each_owned(writer, note_abandoned, &abandoned);
@@ -222,51 +201,17 @@ bool autoscaler_release(const struct object_view *view, const struct object_writ
     return abandoned.found[0] != '\0';
 }
 
-struct search {
-    const struct store *store;
-    void (*visit)(void *context, const char *key, const char *target_key);
-    void *context;
-};
-
-static bool visit_counted(void *context, const struct store_object *autoscaler)
+/* Only the name of an extended resource has a slash. */
+static bool recreates_with_devices(const struct kube_workload_outline_spec *spec)
 {
-    const struct search *search = context;
-    if (!model_spec_is_zero(autoscaler->body, "minReplicas"))
-        return true;
-    json_auto_t *json = model_body_parse(autoscaler->body);
-    const json_t *metrics = field_at(json, "spec.metrics");
-    const struct store_object *target = scale_reference_find(
-        search->store, autoscaler, field_at(json, "spec.scaleTargetRef"), "apps/v1");
-    const bool is_enabled = target != NULL && !model_spec_is_zero(target->body, "replicas");
-    for (size_t i = 0; i < json_array_size(metrics) && is_enabled; i++) {
-        const struct store_object *counted =
-            autoscaler_counted(search->store, autoscaler, json_array_get(metrics, i));
-        if (counted != NULL)
-            search->visit(search->context, counted->key, target->key);
+    if (spec->strategy->type != KUBE_STRATEGY_RECREATE || spec->replicas == 0)
+        return false;
+    KUBE_FOREACH (container, spec->template->spec->containers) {
+        const struct bytes resources = container->resources;
+        if (resources.size_bytes > 0 && memchr(resources.data, '/', resources.size_bytes) != NULL)
+            return true;
     }
-    return true;
-}
-
-/* Reads no more than it must, because every change of a Deployment visits its whole namespace. Only
- * the name of an extended resource has a slash. */
-static bool visit_recreated(void *context, const struct store_object *deployment)
-{
-    const struct search *search = context;
-    if (!model_json_contains(deployment->body, "\"strategy\":{\"type\":\"Recreate\"}", 20) ||
-        model_spec_is_zero(deployment->body, "replicas"))
-        return true;
-    const struct bytes pod =
-        slice_from_member(slice_from_member(deployment->body, "spec"), "template");
-    const struct bytes containers = slice_member(slice_from_member(pod, "spec"), "containers");
-    struct bytes container;
-    for (size_t i = 0; (container = slice_item(containers, i)).size_bytes > 0; i++) {
-        const struct bytes resources = slice_member(container, "resources");
-        if (resources.size_bytes > 0 && memchr(resources.data, '/', resources.size_bytes) != NULL) {
-            search->visit(search->context, deployment->key, deployment->key);
-            break;
-        }
-    }
-    return true;
+    return false;
 }
 
 void control_each_on_demand(const struct store *store, const char *namespace_name,
@@ -274,9 +219,19 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
                             void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    store_each_object(store,
-                      model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix),
-                      visit_counted, &(struct search){store, visit, context});
-    store_each_object(store, model_key_prefix(&model_kind_deployment, namespace_name, prefix),
-                      visit_recreated, &(struct search){store, visit, context});
+    (void)model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
+    STORE_OBJECTS_FOREACH (autoscaler, store, prefix) {
+        const struct store_object *target = on_demand_target(store, autoscaler);
+        if (target == NULL)
+            continue;
+        KUBE_FOREACH (metric, autoscaler_spec(autoscaler)->metrics) {
+            const struct store_object *counted = autoscaler_counted(store, autoscaler, metric);
+            if (counted != NULL)
+                visit(context, counted->key, target->key);
+        }
+    }
+    (void)model_key_prefix(&model_kind_deployment, namespace_name, prefix);
+    STORE_OBJECTS_FOREACH (deployment, store, prefix)
+        if (recreates_with_devices(KUBE_OF(workload_outline, deployment)->spec))
+            visit(context, deployment->key, deployment->key);
 }

@@ -33,7 +33,7 @@ struct start_check {
 /* The usage of one quota by the pods that have started. Amounts map resources to thousandths. */
 struct usage {
     const struct reconcile_context *ctx;
-    json_t *quota;
+    const struct kube_resource_quota *quota;
     json_t *templates; /* Caches `amounts_of`. */
     json_t *wanted;    /* The amounts of the new pod. */
     const struct start_check *check;
@@ -200,7 +200,7 @@ static void each_counted_pod(const struct start_check *check, store_assignment_v
 static void check_quota(struct start_check *check, const struct store_object *stored)
 {
     struct usage usage = {.ctx = check->ctx,
-                          .quota = model_body_parse(stored->body),
+                          .quota = KUBE_OF(resource_quota, stored),
                           .templates = json_object(),
                           .check = check,
                           .uncounted = json_object()};
@@ -216,20 +216,17 @@ static void check_quota(struct start_check *check, const struct store_object *st
     usage.wanted = grown != NULL ? grown : own;
     usage.used = json_copy(usage.wanted);
     each_counted_pod(check, add_pod, &usage);
-    const struct kube_resource_quota *quota = KUBE_OF(resource_quota, stored);
-    KUBE_FOREACH (limit, quota->spec->hard) {
+    KUBE_FOREACH (limit, usage.quota->spec->hard) {
         const char *resource = limit.key;
-        json_auto_t *hard = json_string(limit.value);
         if (check->message.size_bytes == 0 &&
             amount_of(usage.wanted, resource) > (grown != NULL ? amount_of(own, resource) : 0) &&
             amount_of(usage.uncounted, resource) > 0 &&
-            amount_of(usage.used, resource) > model_quota_milli(hard))
+            amount_of(usage.used, resource) > model_amount_milli(limit.value))
             buf_printf(
                 &check->message,
                 "waiting for terminating or outdated pods to free %.63s in ResourceQuota %.63s",
-                resource, quota->metadata->name);
+                resource, usage.quota->metadata->name);
     }
-    json_decref(usage.quota);
     json_decref(usage.templates);
     json_decref(usage.used);
     json_decref(usage.uncounted);

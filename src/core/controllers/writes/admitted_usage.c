@@ -14,7 +14,7 @@ json_int_t quota_amount_of(const json_t *amounts, const char *resource)
     return json_integer_value(json_object_get(amounts, resource));
 }
 
-json_t *quota_usage_of(const json_t *quota, struct bytes workload)
+json_t *quota_usage_of(const struct kube_resource_quota *quota, struct bytes workload)
 {
     json_t *amounts = json_object();
     const struct model_quota_object pod = {.info = &model_kind_pod,
@@ -52,7 +52,8 @@ static bool is_counted(const struct control_workload *workload, const struct rec
 }
 
 void admission_add_usage(const struct control *control, const struct store *store,
-                         const uint8_t workload_uid[static 16], const json_t *quota, json_t *used)
+                         const uint8_t workload_uid[static 16],
+                         const struct kube_resource_quota *quota, json_t *used)
 {
     const struct control_workload *workload = workload_find(control, workload_uid);
     const struct store_object *object = store_object_by_uid(store, workload_uid);

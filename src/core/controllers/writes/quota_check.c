@@ -4,9 +4,9 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/memory.h"
 #include "controllers/quota_usage.h"
 #include "model/admission/quota.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/mirror.h"
 #include "store/objects.h"
@@ -15,7 +15,7 @@ struct quota_check {
     const struct control *control;
     const struct control_view *view;
     const json_t *implicit;
-    json_t *quotas;
+    struct quotas quotas;
     /* The write. */
     const char *key;
     struct model_key parsed;
@@ -38,8 +38,8 @@ static json_t *usage_of(const struct quota_check *check, const char *key)
         const struct model_quota_object object = {.info = model_key_kind(implicit)};
         if (key != NULL && strcmp(implicit, key) == 0)
             continue; /* Its new version is counted. */
-        for (size_t j = 0; j < json_array_size(check->quotas); j++)
-            model_quota_add(json_array_get(check->quotas, j), &object, 1, json_array_get(used, j));
+        for (size_t j = 0; j < check->quotas.count; j++)
+            model_quota_add(check->quotas.items[j], &object, 1, json_array_get(used, j));
     }
     return used;
 }
@@ -53,15 +53,16 @@ static bool is_too_large(const struct control *control, const struct control_vie
 
 /* Rejects containers that omit a resource that the quota limits: "must specify limits.cpu for:
  * web". */
-static void reject_unspecified(struct quota_check *check, const json_t *quota)
+static void reject_unspecified(struct quota_check *check, const struct kube_resource_quota *quota)
 {
     const struct model_kind_info *info = model_kind_info(check->parsed.kind);
     /* A workload without replicas is checked when it is scaled up. */
-    bool has_pods = info->pod_keys != NULL &&
-                    !(info->scalable && field_number(check->json, "spec.replicas", 1) == 0);
+    bool has_pods =
+        info->pod_keys != NULL && !(info->scalable && model_quota_pods(info, check->json, 1) == 0);
     const struct model_quota_object object = {
         .info = info, .json = check->json, .pods_count = has_pods};
-    JSON_OBJECT_FOREACH (resource, hard, field_at(quota, "spec.hard")) {
+    KUBE_FOREACH (hard, quota->spec->hard) {
+        const char *resource = hard.key;
         const char *container = model_quota_unset_container(quota, resource, &object);
         if (container != NULL)
             buf_printf(&check->reason, "%s%s for: %s",
@@ -69,26 +70,27 @@ static void reject_unspecified(struct quota_check *check, const json_t *quota)
     }
 }
 
-static void reject_excess(struct quota_check *check, const json_t *quota, const json_t *before,
-                          const json_t *after)
+static void reject_excess(struct quota_check *check, const struct kube_resource_quota *quota,
+                          const json_t *before, const json_t *after)
 {
-    JSON_OBJECT_FOREACH (resource, hard, field_at(quota, "spec.hard")) {
+    KUBE_FOREACH (hard, quota->spec->hard) {
+        const char *resource = hard.key;
         uint64_t now = (uint64_t)json_integer_value(json_object_get(before, resource));
         uint64_t then = (uint64_t)json_integer_value(json_object_get(after, resource));
         char more_text[MODEL_QUANTITY_TEXT_BYTES_MAX], now_text[MODEL_QUANTITY_TEXT_BYTES_MAX];
         check->raises_usage = check->raises_usage || then > now;
-        if (then <= model_quota_milli(hard) || then <= now)
+        if (then <= model_amount_milli(hard.value) || then <= now)
             continue;
         buf_printf(&check->reason, "%srequested: %s=%s, used: %s, limited: %s",
                    check->reason.size_bytes > 0 ? "; " : "", resource,
                    model_quota_format(resource, then - now, more_text),
-                   model_quota_format(resource, now, now_text), json_text(hard));
+                   model_quota_format(resource, now, now_text), hard.value);
     }
 }
 
 static void check_quota(struct quota_check *check, size_t index, struct buf *rejection)
 {
-    const json_t *quota = json_array_get(check->quotas, index);
+    const struct kube_resource_quota *quota = check->quotas.items[index];
     if (!model_kind_info(check->parsed.kind)->standalone || !model_pod_is_mirror(check->body))
         reject_unspecified(check, quota);
     if (check->reason.size_bytes == 0 &&
@@ -107,35 +109,24 @@ static void check_quota(struct quota_check *check, size_t index, struct buf *rej
                       json_array_get(check->after, index));
     if (check->reason.size_bytes > 0)
         buf_printf(rejection, "%s: %s: %s", unspecified ? "failed quota" : "exceeded quota",
-                   field_text(quota, "metadata.name"), buf_text(&check->reason));
-}
-
-static bool list_quota(void *context, const struct store_object *stored)
-{
-    (void)json_array_append_new(context, model_body_parse(stored->body));
-    return true;
+                   quota->metadata->name, buf_text(&check->reason));
 }
 
 bool control_quota_check(const struct control *control, const struct control_view *view,
                          const json_t *implicit, const char *key, struct bytes body,
                          struct buf *rejection)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct quota_check check = {
         .control = control, .view = view, .implicit = implicit, .key = key, .body = body};
     if (!model_key_parse(key, &check.parsed))
         return false;
-    check.quotas = json_array();
+    check.quotas = control_quotas_of(view->store, check.parsed.namespace_name);
     check.json = model_body_parse(body);
-    store_each_object(
-        view->store,
-        model_key_prefix(&model_kind_resourcequota, check.parsed.namespace_name, prefix),
-        list_quota, check.quotas);
-    for (size_t i = 0; i < json_array_size(check.quotas) && check.reason.size_bytes == 0; i++)
+    for (size_t i = 0; i < check.quotas.count && check.reason.size_bytes == 0; i++)
         check_quota(&check, i, rejection);
     buf_fini(&check.reason);
     json_decref(check.json);
-    json_decref(check.quotas);
+    mem_free(check.quotas.items);
     json_decref(check.before);
     json_decref(check.after);
     return check.raises_usage;
@@ -144,12 +135,12 @@ bool control_quota_check(const struct control *control, const struct control_vie
 json_t *control_quota_status(const struct control *control, const struct control_view *view,
                              const json_t *implicit, json_t *quota)
 {
-    if (is_too_large(control, view, field_text(quota, "metadata.namespace")))
+    KUBE_LOCAL_TREE(resource_quota, decoded, quota);
+    if (is_too_large(control, view, decoded->metadata->namespace_name))
         return NULL;
     const struct quota_check check = {
-        .control = control, .view = view, .implicit = implicit, .quotas = json_pack("[O]", quota)};
+        .control = control, .view = view, .implicit = implicit, .quotas = {&decoded, 1}};
     json_t *all = usage_of(&check, NULL), *used = json_incref(json_array_get(all, 0));
     json_decref(all);
-    json_decref(check.quotas);
     return used;
 }

@@ -9,6 +9,7 @@ bool quota_skips(const struct control *control, const struct store_object *objec
 /* Visits all other objects of one kind in a namespace. `visit` must return true. */
 void quota_each_object(const struct control *control, const struct store *store,
                        const struct model_kind_info *info, const char *namespace_name,
-                       store_object_visit visit, void *context);
+                       void (*visit)(void *context, const struct store_object *object),
+                       void *context);
 
 #endif

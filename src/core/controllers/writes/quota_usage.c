@@ -5,15 +5,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_foreach.h"
+#include "base/memory.h"
 #include "control_internal.h"
 #include "model/admission/quota.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/gateway.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
+#include "model/object/job.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
@@ -30,12 +30,12 @@ struct tally {
     const struct control *control;
     const struct control_view *view;
     const char *namespace_name;
-    const json_t *quotas; /* A list, so that each object is parsed once for all of them. */
+    struct quotas quotas; /* A list, so that each object is parsed once for all of them. */
     /* A client's write must leave quota for one Job of each CronJob. A controller's write competes
      * only with the workloads that exist, and other kinds are not counted for it. */
     bool is_for_client;
-    const char *key; /* The object that counts with `body` instead of its stored one, or NULL. */
-    struct bytes body;
+    const struct store_object
+        *written; /* Counts instead of the stored object with its key, if set. */
 
     json_t *used;    /* For each quota, maps each resource to its usage in thousandths. */
     json_t *scaled;  /* Maps "Deployment/web" to the largest maxReplicas of its autoscalers. */
@@ -53,37 +53,35 @@ static const struct store_object *find(const struct tally *tally, enum model_kin
                : NULL;
 }
 
-/* ---- Counting pods */
-
-static void note_autoscaler(struct tally *tally, const json_t *autoscaler)
+static bool is_written(const struct tally *tally, const char *key)
 {
-    buf_auto_t target = BUF_INIT;
-    buf_printf(&target, "%s/%s", field_text(autoscaler, "spec.scaleTargetRef.kind"),
-               field_text(autoscaler, "spec.scaleTargetRef.name"));
-    json_t *most = field_at(autoscaler, "spec.maxReplicas");
-    if (json_integer_value(most) >
-        json_integer_value(json_object_get(tally->scaled, buf_text(&target))))
-        (void)json_object_set(tally->scaled, buf_text(&target), most);
+    return tally->written != NULL && strcmp(key, tally->written->key) == 0;
 }
 
-static const json_t *pod_spec_of(const struct model_kind_info *kind, const json_t *object)
+/* ---- Counting pods */
+
+static void note_autoscaler(struct tally *tally,
+                            const struct kube_horizontal_pod_autoscaler_spec *spec)
 {
-    for (const char *const *key = kind->pod_keys; *key != NULL; key++)
-        object = json_object_get(object, *key);
-    return json_object_get(object, "spec");
+    buf_auto_t target = BUF_INIT;
+    buf_printf(&target, "%s/%s", spec->scale_target_ref->kind, spec->scale_target_ref->name);
+    if (spec->max_replicas > quota_amount_of(tally->scaled, buf_text(&target)))
+        (void)json_object_set_new(tally->scaled, buf_text(&target),
+                                  json_integer(spec->max_replicas));
 }
 
 /* Returns true if the Job fits the quota that is reserved for the CronJob `name`, and marks it as
  * used. Users can raise a Job's parallelism, change its owner, and change the CronJob. */
 static bool takes_room(const struct tally *tally, const struct model_kind_info *kind,
-                       const char *name, const json_t *job)
+                       const char *name, json_t *job)
 {
     const struct store_object *stored = find(tally, kind->kind, name);
     if (!tally->is_for_client || stored == NULL || json_object_get(tally->running, name) != NULL)
         return false;
     json_auto_t *owner = model_outline_parse(stored->body);
-    bool fits = model_quota_pods(tally->info, job, 0) <= model_quota_pods(kind, owner, 0) &&
-                json_equal(pod_spec_of(tally->info, job), pod_spec_of(kind, owner));
+    bool fits =
+        model_quota_pods(tally->info, job, 0) <= model_quota_pods(kind, owner, 0) &&
+        json_equal(model_quota_pod_spec(tally->info, job), model_quota_pod_spec(kind, owner));
     if (fits)
         (void)json_object_set_new(tally->running, name, json_true());
     return fits;
@@ -91,37 +89,21 @@ static bool takes_room(const struct tally *tally, const struct model_kind_info *
 
 /* Returns true if a controller created the object, and its pods count toward its owner. Users can
  * name any owner, so the UID must also match. `stored` is NULL for a new object. */
-static bool counts_toward_owner(const struct tally *tally, const json_t *object,
-                                const struct store_object *stored)
+static bool counts_toward_owner(const struct tally *tally, const struct store_object *object,
+                                json_t *json, const struct store_object *stored)
 {
-    const json_t *owners = field_at(object, "metadata.ownerReferences");
     /* A ReplicaSet with a replica count was orphaned once, and users can scale it. */
     if (stored == NULL || !model_uid_is_generated(stored->uid) ||
-        field_at(object, "spec.replicas") != NULL)
+        KUBE_OF(workload_outline, object)->spec->has_replicas)
         return false;
-    JSON_ARRAY_FOREACH (owner, owners) {
-        const struct model_kind_info *kind =
-            model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
-        if (field_true(owner, "controller"))
+    KUBE_FOREACH (owner, KUBE_METADATA(object)->owner_references) {
+        const struct model_kind_info *kind = model_kind_find_api(owner->api_version, owner->kind);
+        if (owner->controller)
             return kind != NULL && kind->pod_keys != NULL &&
                    (kind->revisions == tally->info ||
-                    (kind->has_indirect_pods &&
-                     takes_room(tally, kind, field_text(owner, "name"), object)));
+                    (kind->has_indirect_pods && takes_room(tally, kind, owner->name, json)));
     }
     return false;
-}
-
-struct progress {
-    bool has_pods, is_running;
-};
-
-static bool note_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct progress *progress = context;
-    progress->has_pods = true;
-    progress->is_running = assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-                           assignment->state != WIRE_ASSIGNMENT_STATE_FAILED;
-    return !progress->is_running;
 }
 
 /* Returns true for a finished Pod or Job. Clients can write to the status that they read, so only
@@ -129,38 +111,38 @@ static bool note_pod(void *context, const struct wire_assignment *assignment)
 static bool is_finished(const struct tally *tally, const struct store_object *stored)
 {
     const struct model_kind_info *info = tally->info;
-    struct progress progress = {.has_pods = false};
+    bool has_ended = false;
     if (info->pod_keys == NULL || info->scalable || info->has_rollouts || info->has_indirect_pods)
         return false;
     if (info->standalone)
-        store_each_assignment_of(tally->view->store, stored->uid, note_pod, &progress);
-    json_auto_t *job =
-        json_pack("{s:o}", "status", control_status(tally->control, tally->view, stored->uid));
-    const char *phase = field_text(job, "status.phase");
-    return (progress.has_pods && !progress.is_running) || strcmp(phase, "Succeeded") == 0 ||
-           strcmp(phase, "Failed") == 0 || strcmp(field_condition(job, "Complete"), "True") == 0 ||
-           strcmp(field_condition(job, "Failed"), "True") == 0;
+        STORE_BRIEFS_FOREACH (pod, tally->view->store, .workload_uid = stored->uid) {
+            has_ended = pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                        pod->state == WIRE_ASSIGNMENT_STATE_FAILED;
+            if (!has_ended)
+                break;
+        }
+    json_auto_t *status = control_status(tally->control, tally->view, stored->uid);
+    KUBE_LOCAL_TREE(pod_status, pod, info->standalone ? status : NULL);
+    KUBE_LOCAL_TREE(job_status, job, info->standalone ? NULL : status);
+    return has_ended || strcmp(pod->phase, "Succeeded") == 0 || strcmp(pod->phase, "Failed") == 0 ||
+           model_job_result(job) != NULL;
 }
 
-/* Returns the replicas that an autoscaler last chose for the workload, or 1. The decision stays
- * when its autoscaler is deleted or gets another target. */
-static uint32_t decided_replicas(const struct tally *tally, const char *key, const json_t *object)
-{
-    const int64_t basis =
-        field_number(object, "shoal.basis", field_number(object, "spec.replicas", 1));
-    return model_decided_replicas(workload_decision(tally->view->store, key), basis, 1);
-}
-
-static uint32_t pods_count(const struct tally *tally, const char *key, const json_t *object,
-                           const struct store_object *stored)
+static uint32_t pods_count(const struct tally *tally, const struct store_object *object,
+                           json_t *json, const struct store_object *stored)
 {
     buf_auto_t target = BUF_INIT;
-    uint32_t count = model_quota_pods(tally->info, object, (uint32_t)tally->view->members_count);
-    if (count == 0 || counts_toward_owner(tally, object, stored))
+    uint32_t count = model_quota_pods(tally->info, json, (uint32_t)tally->view->members_count);
+    if (count == 0 || counts_toward_owner(tally, object, json, stored))
         return 0;
-    buf_printf(&target, "%s/%s", tally->info->name, field_text(object, "metadata.name"));
+    buf_printf(&target, "%s/%s", tally->info->name, strrchr(object->key, '/') + 1);
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
-    uint32_t decided = tally->info->scalable ? decided_replicas(tally, key, object) : 0;
+    /* A decision stays when its autoscaler is deleted or gets another target. */
+    uint32_t decided =
+        tally->info->scalable
+            ? model_decided_replicas(workload_decision(tally->view->store, object->key),
+                                     model_scale_basis(object->body), 1)
+            : 0;
     count = decided > count ? decided : count;
     return scaled > count ? (uint32_t)scaled : count;
 }
@@ -174,33 +156,31 @@ static bool pvc_exists(const struct tally *tally, const char *name)
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, tally->namespace_name, name))
         return false;
     (void)model_key_format(&key, text);
-    return (tally->key != NULL && strcmp(text, tally->key) == 0) ||
-           store_object(tally->view->store, text) != NULL;
+    return is_written(tally, text) || store_object(tally->view->store, text) != NULL;
 }
 
 static void add_copies(struct tally *tally, const struct model_quota_object *object, uint64_t count)
 {
-    for (size_t i = 0; i < json_array_size(tally->quotas); i++)
-        model_quota_add(json_array_get(tally->quotas, i), object, count,
-                        json_array_get(tally->used, i));
+    for (size_t i = 0; i < tally->quotas.count; i++)
+        model_quota_add(tally->quotas.items[i], object, count, json_array_get(tally->used, i));
 }
 
-/* Counts the object toward the quotas, along with the PVCs that its templates have yet to create.
- */
-static void add(struct tally *tally, const struct model_quota_object *object)
+/* Counts the PVCs that a workload's templates have yet to create. */
+static void add_future_pvcs(struct tally *tally, const struct store_object *workload,
+                            uint32_t members_count)
 {
-    const json_t *templates = field_at(object->json, "spec.volumeClaimTemplates");
-    long long first = field_number(object->json, "spec.ordinals.start", 0);
+    const struct kube_workload_outline_spec *spec = KUBE_OF(workload_outline, workload)->spec;
+    const long long first = spec->ordinals->start;
     size_t left = PVCS_COUNTED_MAX;
-    add_copies(tally, object, 1);
-    JSON_ARRAY_FOREACH (template, templates) {
+    KUBE_FOREACH (template, spec->volume_claim_templates) {
+        json_auto_t *json = slice_parse(template->json);
         const struct model_quota_object pvc = {.info = &model_kind_persistentvolumeclaim,
-                                               .json = template};
+                                               .json = json};
         uint64_t missing_count = 0;
-        for (uint32_t member = 0; member < object->pods_count && left > 0; member++, left--) {
+        for (uint32_t member = 0; member < members_count && left > 0; member++, left--) {
             char name[MODEL_NAME_CHARS_MAX + 1];
-            (void)snprintf(name, sizeof(name), "%s-%s-%lld", field_text(pvc.json, "metadata.name"),
-                           field_text(object->json, "metadata.name"), first + member);
+            (void)snprintf(name, sizeof(name), "%s-%s-%lld", template->metadata->name,
+                           strrchr(workload->key, '/') + 1, first + member);
             missing_count += !pvc_exists(tally, name);
         }
         if (missing_count > 0)
@@ -210,7 +190,7 @@ static void add(struct tally *tally, const struct model_quota_object *object)
 
 /* As in Kubernetes, a pod uses the largest of its three sizes (pods/resize.h). `pod` is its object.
  */
-static bool raise_sizes(void *pod, const struct wire_assignment *assignment)
+static void raise_sizes(json_t *pod, const struct wire_assignment *assignment)
 {
     const struct wire_resize *resize = &assignment->resize;
     for (size_t i = 0; i < resize->sizes_count; i++) {
@@ -222,7 +202,6 @@ static bool raise_sizes(void *pod, const struct wire_assignment *assignment)
         if (container != NULL)
             model_container_set_size(container, size);
     }
-    return true;
 }
 
 /* Counts what a resized pod uses beyond its template. A smaller pod frees nothing, because its
@@ -235,10 +214,10 @@ static void add_growth(struct tally *tally, struct bytes body, const struct mode
         return;
     json_auto_t *json = model_outline_parse(body);
     const struct model_quota_object pod = {.info = tally->info, .json = json, .pods_count = 1};
-    (void)raise_sizes(json, assignment);
+    raise_sizes(json, assignment);
     const struct bytes version = control_assignment_body(tally->control, tally->view, assignment);
-    for (size_t i = 0; i < json_array_size(tally->quotas); i++) {
-        const json_t *quota = json_array_get(tally->quotas, i);
+    for (size_t i = 0; i < tally->quotas.count; i++) {
+        const struct kube_resource_quota *quota = tally->quotas.items[i];
         json_auto_t *amounts = json_object(), *base = quota_usage_of(quota, version);
         model_quota_add(quota, &pod, 1, amounts);
         quota_add_excess(amounts, base, json_array_get(tally->used, i));
@@ -260,43 +239,44 @@ static void add_mirror(struct tally *tally, struct bytes body, const struct mode
         .pods_count = 1,
         .is_only_object = !deletion.marked || store_assignment(tally->view->store, mirror->node,
                                                                mirror->pod_uid) == NULL};
-    add(tally, &pod);
+    add_copies(tally, &pod, 1);
     json_decref(pod.json);
 }
 
-/* Counts `body` as the object `key`, whose stored version is `stored`, or NULL. */
-static void add_body(struct tally *tally, const char *key, struct bytes body,
-                     const struct store_object *stored)
+/* Counts `version` of an object whose stored version is `stored`, or NULL. */
+static void add_version(struct tally *tally, const struct store_object *version,
+                        const struct store_object *stored)
 {
     const struct model_kind_info *info = tally->info;
+    const struct bytes body = version->body;
     struct model_mirror mirror;
     if (info->standalone && model_pod_mirror_read(body, &mirror)) {
         add_mirror(tally, body, &mirror);
         return;
     }
-    json_auto_t *json =
-        model_quota_reads(info) || info->autoscales ? model_outline_parse(body) : NULL;
+    json_auto_t *json = model_quota_reads(info) ? model_outline_parse(body) : NULL;
     struct model_quota_object object = {.info = info, .json = json};
     bool finished = stored != NULL && is_finished(tally, stored);
     object.is_only_object = finished && info->standalone;
-    object.pods_count = finished ? object.is_only_object : pods_count(tally, key, json, stored);
+    object.pods_count = finished ? object.is_only_object : pods_count(tally, version, json, stored);
     if (info->standalone && stored != NULL && stored->generation > 1)
-        store_each_assignment_of(tally->view->store, stored->uid, raise_sizes, json);
+        STORE_ASSIGNMENTS_FOREACH (pod, tally->view->store, .workload_uid = stored->uid)
+            raise_sizes(json, pod);
     if (info->autoscales)
-        note_autoscaler(tally, json);
-    add(tally, &object);
+        note_autoscaler(tally, KUBE_OF(horizontal_pod_autoscaler, version)->spec);
+    add_copies(tally, &object, 1);
+    if (info->scalable)
+        add_future_pvcs(tally, version, object.pods_count);
     bool has_pods = stored != NULL && !finished && info->pod_keys != NULL;
-    for (size_t i = 0; has_pods && i < json_array_size(tally->quotas); i++)
-        admission_add_usage(tally->control, tally->view->store, stored->uid,
-                            json_array_get(tally->quotas, i), json_array_get(tally->used, i));
+    for (size_t i = 0; has_pods && i < tally->quotas.count; i++)
+        admission_add_usage(tally->control, tally->view->store, stored->uid, tally->quotas.items[i],
+                            json_array_get(tally->used, i));
 }
 
-static bool add_stored(void *context, const struct store_object *stored)
+static void add_stored(void *tally, const struct store_object *stored)
 {
-    struct tally *tally = context;
-    if (tally->key == NULL || strcmp(stored->key, tally->key) != 0)
-        add_body(tally, stored->key, stored->body, stored);
-    return true;
+    if (!is_written(tally, stored->key))
+        add_version(tally, stored, stored);
 }
 
 static bool is_counted(const struct model_kind_info *info, bool for_client)
@@ -307,19 +287,10 @@ static bool is_counted(const struct model_kind_info *info, bool for_client)
 
 static bool is_limited(const struct tally *tally, const char *resource)
 {
-    JSON_ARRAY_FOREACH (quota, tally->quotas)
-        if (json_object_get(field_at(quota, "spec.hard"), resource) != NULL)
+    for (size_t i = 0; i < tally->quotas.count; i++)
+        if (model_pairs_get(&tally->quotas.items[i]->spec->hard, resource) != NULL)
             return true;
     return false;
-}
-
-static bool add_finished_job(void *context, const struct store_object *stored)
-{
-    struct tally *tally = context;
-    if (quota_skips(tally->control, stored) &&
-        (tally->key == NULL || strcmp(stored->key, tally->key) != 0))
-        add_copies(tally, &(struct model_quota_object){.info = tally->info}, 1);
-    return true;
 }
 
 static void add_kind(struct tally *tally, const struct model_kind_info *info)
@@ -329,20 +300,23 @@ static void add_kind(struct tally *tally, const struct model_kind_info *info)
     tally->info = info;
     quota_each_object(tally->control, store, info, tally->namespace_name, add_stored, tally);
     if (info == &model_kind_job && is_limited(tally, "count/jobs.batch"))
-        store_each_object(store, model_key_prefix(info, tally->namespace_name, prefix),
-                          add_finished_job, tally);
-    if (tally->key != NULL && model_key_kind(tally->key) == info)
-        add_body(tally, tally->key, tally->body, store_object(store, tally->key));
+        STORE_OBJECTS_FOREACH (job, store, model_key_prefix(info, tally->namespace_name, prefix))
+            if (quota_skips(tally->control, job) && !is_written(tally, job->key))
+                add_copies(tally, &(struct model_quota_object){.info = info}, 1);
+    if (tally->written != NULL && model_key_kind(tally->written->key) == info)
+        add_version(tally, tally->written, store_object(store, tally->written->key));
 }
 
-static void add_custom_objects(const struct tally *tally, const json_t *quota, json_t *used)
+static void add_custom_objects(const struct tally *tally, const struct kube_resource_quota *quota,
+                               json_t *used)
 {
-    JSON_OBJECT_FOREACH (resource, hard, field_at(quota, "spec.hard")) {
+    KUBE_FOREACH (hard, quota->spec->hard) {
+        const char *resource = hard.key;
         const char *name = model_quota_definition(resource);
         if (name == NULL)
             continue;
-        size_t count =
-            custom_objects_count(tally->view->store, name, tally->namespace_name, tally->key);
+        size_t count = custom_objects_count(tally->view->store, name, tally->namespace_name,
+                                            tally->written != NULL ? tally->written->key : NULL);
         (void)json_object_set_new(used, resource, json_integer(1000 * (json_int_t)count));
     }
 }
@@ -356,44 +330,40 @@ static const char *gateways_prefix(const char *namespace_name,
 }
 
 /* A Gateway's own address comes from the pools of LoadBalancer Services, and counts as one. */
-static void add_gateway(struct tally *tally, struct bytes body)
+static void add_gateway(struct tally *tally, const struct store_object *gateway)
 {
     static const char resource[] = "services.loadbalancers";
-    char ip[MODEL_IPV4_TEXT_BYTES];
-    if (!slice_text(slice_annotation(body, MODEL_ANNOTATION_FLOATING_ADDRESS), ip, sizeof(ip)) ||
-        model_ipv4_parse(ip) == 0)
+    if (model_ipv4_parse(model_pairs_text(&KUBE_METADATA(gateway)->annotations,
+                                          MODEL_ANNOTATION_FLOATING_ADDRESS)) == 0)
         return;
-    for (size_t i = 0; i < json_array_size(tally->quotas); i++) {
+    for (size_t i = 0; i < tally->quotas.count; i++) {
         json_t *used = json_array_get(tally->used, i);
-        if (json_object_get(field_at(json_array_get(tally->quotas, i), "spec.hard"), resource))
+        if (model_pairs_get(&tally->quotas.items[i]->spec->hard, resource) != NULL)
             (void)json_object_set_new(
                 used, resource,
                 json_integer(json_integer_value(json_object_get(used, resource)) + 1000));
     }
 }
 
-static bool add_stored_gateway(void *context, const struct store_object *stored)
-{
-    struct tally *tally = context;
-    if (tally->key == NULL || strcmp(stored->key, tally->key) != 0)
-        add_gateway(tally, stored->body);
-    return true;
-}
-
 static void add_gateways(struct tally *tally)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    store_each_object(tally->view->store, gateways_prefix(tally->namespace_name, prefix),
-                      add_stored_gateway, tally);
-    if (tally->key != NULL && model_gateway_kind_of(tally->key) == MODEL_GATEWAY)
-        add_gateway(tally, tally->body);
+    STORE_OBJECTS_FOREACH (gateway, tally->view->store,
+                           gateways_prefix(tally->namespace_name, prefix))
+        if (!is_written(tally, gateway->key))
+            add_gateway(tally, gateway);
+    if (tally->written != NULL && model_gateway_kind_of(tally->written->key) == MODEL_GATEWAY)
+        add_gateway(tally, tally->written);
 }
 
-/* Returns the usage as a new reference. */
-static json_t *add_up(struct tally tally)
+/* Returns the usage as a new reference. Unless `key` is NULL, that object counts with `body`. */
+static json_t *add_up(struct tally tally, const char *key, struct bytes body)
 {
+    memo_auto_t memo = {.pool = NULL};
+    const struct store_object written = {.key = key, .body = body, .memo = &memo};
+    tally.written = key != NULL ? &written : NULL;
     tally.used = json_array();
-    for (size_t i = 0; i < json_array_size(tally.quotas); i++)
+    for (size_t i = 0; i < tally.quotas.count; i++)
         (void)json_array_append_new(tally.used, json_object());
     tally.scaled = json_object();
     tally.running = json_object();
@@ -403,8 +373,8 @@ static json_t *add_up(struct tally tally)
         if (!info->autoscales && is_counted(info, tally.is_for_client))
             add_kind(&tally, info);
     }
-    for (size_t i = 0; tally.is_for_client && i < json_array_size(tally.quotas); i++)
-        add_custom_objects(&tally, json_array_get(tally.quotas, i), json_array_get(tally.used, i));
+    for (size_t i = 0; tally.is_for_client && i < tally.quotas.count; i++)
+        add_custom_objects(&tally, tally.quotas.items[i], json_array_get(tally.used, i));
     if (tally.is_for_client)
         add_gateways(&tally);
     json_decref(tally.scaled);
@@ -412,25 +382,35 @@ static json_t *add_up(struct tally tally)
     return tally.used;
 }
 
-json_t *control_quota_usage(const struct control *control, const struct control_view *view,
-                            const json_t *quotas, const char *key, struct bytes body)
+struct quotas control_quotas_of(const struct store *store, const char *namespace_name)
 {
-    const json_t *first = json_array_get(quotas, 0);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct quotas quotas = {.items = NULL};
+    size_t capacity = 0;
+    STORE_OBJECTS_FOREACH (quota, store,
+                           model_key_prefix(&model_kind_resourcequota, namespace_name, prefix)) {
+        MEM_GROW(quotas.items, quotas.count, capacity);
+        quotas.items[quotas.count++] = KUBE_OF(resource_quota, quota);
+    }
+    return quotas;
+}
+
+json_t *control_quota_usage(const struct control *control, const struct control_view *view,
+                            struct quotas quotas, const char *key, struct bytes body)
+{
     return add_up((struct tally){.control = control,
                                  .view = view,
-                                 .namespace_name = field_text(first, "metadata.namespace"),
+                                 .namespace_name = quotas.items[0]->metadata->namespace_name,
                                  .quotas = quotas,
-                                 .is_for_client = true,
-                                 .key = key,
-                                 .body = body});
+                                 .is_for_client = true},
+                  key, body);
 }
 
 /* ---- The cost of a check */
 
-static bool add_size(void *context, const struct store_object *stored)
+static void add_size(void *context, const struct store_object *stored)
 {
     *(size_t *)context += stored->body.size_bytes;
-    return true;
 }
 
 size_t control_quota_cost_bytes(const struct control *control, const struct store *store,
@@ -446,57 +426,44 @@ size_t control_quota_cost_bytes(const struct control *control, const struct stor
             quota_each_object(control, store, info, namespace_name, add_size, &size_bytes);
     }
     if (quotas_count > 0)
-        store_each_object(store, gateways_prefix(namespace_name, prefix), add_size, &size_bytes);
+        STORE_OBJECTS_FOREACH (gateway, store, gateways_prefix(namespace_name, prefix))
+            size_bytes += gateway->body.size_bytes;
     return (size_bytes + 1) * quotas_count;
 }
 
 /* ---- The writes of controllers */
 
-static bool add_quota(void *context, const struct store_object *stored)
-{
-    (void)json_array_append_new(context, model_body_parse(stored->body));
-    return true;
-}
-
 /* Returns false if the write raises the usage of a resource above its limit. */
-static bool fits(struct tally tally)
+static bool fits(struct tally tally, const char *key, struct bytes body)
 {
-    json_auto_t *after = add_up(tally), *before = NULL;
-    bool has_room = true;
-    tally.key = NULL;
-    for (size_t i = 0; i < json_array_size(tally.quotas); i++)
-        JSON_OBJECT_FOREACH (resource, hard,
-                             field_at(json_array_get(tally.quotas, i), "spec.hard")) {
-            json_int_t used =
-                json_integer_value(json_object_get(json_array_get(after, i), resource));
-            if ((uint64_t)used <= model_quota_milli(hard))
+    json_auto_t *after = add_up(tally, key, body), *before = NULL;
+    for (size_t i = 0; i < tally.quotas.count; i++)
+        KUBE_FOREACH (hard, tally.quotas.items[i]->spec->hard) {
+            const json_int_t used = quota_amount_of(json_array_get(after, i), hard.key);
+            if ((uint64_t)used <= model_amount_milli(hard.value))
                 continue;
-            before = before != NULL ? before : add_up(tally);
-            has_room =
-                has_room &&
-                used <= json_integer_value(json_object_get(json_array_get(before, i), resource));
+            before = before != NULL ? before : add_up(tally, NULL, body);
+            if (used > quota_amount_of(json_array_get(before, i), hard.key))
+                return false;
         }
-    return has_room;
+    return true;
 }
 
 bool control_quota_has_room(const struct control *control, const struct control_view *view,
                             const char *key, struct bytes body)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
     if (!model_key_parse(key, &parsed) ||
         control_quota_cost_bytes(control, view->store, parsed.namespace_name) >
             MODEL_QUOTA_COST_BYTES_MAX)
         return false;
-    json_auto_t *quotas = json_array();
-    store_each_object(view->store,
-                      model_key_prefix(&model_kind_resourcequota, parsed.namespace_name, prefix),
-                      add_quota, quotas);
-    return json_array_size(quotas) == 0 ||
-           fits((struct tally){.control = control,
-                               .view = view,
-                               .namespace_name = parsed.namespace_name,
-                               .quotas = quotas,
-                               .key = key,
-                               .body = body});
+    const struct quotas quotas = control_quotas_of(view->store, parsed.namespace_name);
+    const bool has_room =
+        quotas.count == 0 || fits((struct tally){.control = control,
+                                                 .view = view,
+                                                 .namespace_name = parsed.namespace_name,
+                                                 .quotas = quotas},
+                                  key, body);
+    mem_free(quotas.items);
+    return has_room;
 }

@@ -119,11 +119,11 @@ static void request_arrives(size_t node)
     report_requests(node, true);
 }
 
-static void scrape(void *context, const uint8_t pod_uid[static 16], const json_t *identifier,
-                   uint64_t hash)
+static void scrape(void *context, const uint8_t pod_uid[static 16],
+                   const struct kube_metric_identifier *identifier, uint64_t hash)
 {
     struct wire_pod_metric **next = context;
-    ck_assert_str_eq(json_string_value(json_object_get(identifier, "name")), "queue");
+    ck_assert_str_eq(identifier->name, "queue");
     **next = (struct wire_pod_metric){.metric_hash = hash,
                                       .value_milli = gauge_total * 1000 / pods_count()};
     memcpy((*next)++->pod_uid, pod_uid, 16);
@@ -231,8 +231,8 @@ START_TEST(a_wake_up_does_not_wait_for_a_terminating_pod)
 }
 END_TEST
 
-static void count_scrape(void *context, const uint8_t pod_uid[static 16], const json_t *identifier,
-                         uint64_t hash)
+static void count_scrape(void *context, const uint8_t pod_uid[static 16],
+                         const struct kube_metric_identifier *identifier, uint64_t hash)
 {
     (void)pod_uid, (void)identifier, (void)hash;
     (*(size_t *)context)++;

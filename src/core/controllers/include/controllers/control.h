@@ -226,7 +226,8 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
 /* Implements `core_each_scrape`. */
 void control_each_scrape(const struct control *control, const struct store *store,
                          void (*visit)(void *context, const uint8_t pod_uid[static 16],
-                                       const json_t *identifier, uint64_t hash),
+                                       const struct kube_metric_identifier *identifier,
+                                       uint64_t hash),
                          void *context);
 /* Reports that this node accepts pods again, so pending slots are retried. O(workloads). */
 void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms);

@@ -11,11 +11,19 @@ bool control_quota_check(const struct control *control, const struct control_vie
 json_t *control_quota_status(const struct control *control, const struct control_view *view,
                              const json_t *implicit, json_t *quota);
 
-/* Returns the usage of `quotas`, a list of stored quotas of one namespace, if the object `key` had
+/* Quotas of one namespace. */
+struct quotas {
+    const struct kube_resource_quota **items;
+    size_t count;
+};
+/* Returns the stored quotas, which are shared (KUBE_OF). Free `items` with `mem_free`. */
+struct quotas control_quotas_of(const struct store *store, const char *namespace_name);
+
+/* Returns the usage of `quotas`, of which there is at least one, if the object `key` had
  * `body`, or the current usage if `key` is NULL. The result is a new list that has, for each quota,
  * a map from resources to thousandths. */
 json_t *control_quota_usage(const struct control *control, const struct control_view *view,
-                            const json_t *quotas, const char *key, struct bytes body);
+                            struct quotas quotas, const char *key, struct bytes body);
 /* Returns how much data that reads, times the number of quotas; 0 only without quotas. */
 size_t control_quota_cost_bytes(const struct control *control, const struct store *store,
                                 const char *namespace_name);

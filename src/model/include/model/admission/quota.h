@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "model/kind.h"
+#include "model/kube/kubernetes.h"
 #include "model/units/quantity.h"
 
 /* Maximum data to parse for all quotas of a namespace; each quota needs its own pass. Ten times as
@@ -26,6 +27,8 @@ struct model_quota_object {
 /* Returns true if usage depends on the contents of objects of this kind, not only on their
  * number. */
 bool model_quota_reads(const struct model_kind_info *info);
+/* Returns the pod spec that determines the usage of an object, or NULL. */
+const json_t *model_quota_pod_spec(const struct model_kind_info *info, json_t *object);
 /* Returns how many pods a workload runs at once: its replicas, a Job's parallelism, or else
  * `nodes_count`. Returns 0 for other kinds. */
 uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
@@ -38,16 +41,19 @@ bool model_quota_counts(const char *resource);
  * other resource. */
 const char *model_quota_definition(const char *resource);
 /* Returns the object's usage of `resource`, or 0 if the quota's scopes exclude its pods. */
-uint64_t model_quota_amount(const json_t *quota, const char *resource,
+uint64_t model_quota_amount(const struct kube_resource_quota *quota, const char *resource,
                             const struct model_quota_object *object);
 /* Adds the usage of `count` such objects to `used`, which maps the quota's resources to amounts. */
-void model_quota_add(const json_t *quota, const struct model_quota_object *object, uint64_t count,
-                     json_t *used);
+void model_quota_add(const struct kube_resource_quota *quota,
+                     const struct model_quota_object *object, uint64_t count, json_t *used);
 /* Returns the name of a container that does not specify a resource that the quota limits, or
  * NULL. */
-const char *model_quota_unset_container(const json_t *quota, const char *resource,
+const char *model_quota_unset_container(const struct kube_resource_quota *quota,
+                                        const char *resource,
                                         const struct model_quota_object *object);
 
+/* Return a quantity in thousandths, or 0 if it is missing or invalid. */
+uint64_t model_amount_milli(const char *quantity);
 uint64_t model_quota_milli(const json_t *quantity);
 /* Formats an amount, such as "500m", "1Gi" or "3". Returns `text`. */
 const char *model_quota_format(const char *resource, uint64_t milli,

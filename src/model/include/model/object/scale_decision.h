@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "model/kind.h"
+#include "model/kube/shoal.h"
 
 /* Builds the name of the target's ScaleDecision, such as "deployment.web". Returns false if it is
  * too long. */
@@ -62,7 +63,7 @@ bool model_scale_target_is_custom(const json_t *reference);
 /* Returns the member of a MetricSpec or MetricStatus that belongs to its type, or NULL. */
 json_t *model_metric_source(const json_t *metric);
 /* Returns true if a MetricSpec is read from the custom or external metrics API. */
-bool model_metric_needs_adapter(const json_t *metric);
+bool model_metric_needs_adapter(const struct kube_metric_spec *metric);
 /* Identifies a container's usage of "cpu" (millicores) or "memory" (KiB) among the gauges of its
  * pod (proto/placement.md 8.2). */
 uint64_t model_container_metric_hash(const char *container, const char *resource);
