@@ -8,10 +8,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "images/pulls.h"
-#include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
 #include "podspec/pod_table.h"
 
@@ -22,33 +19,25 @@ int step_files_open(struct agent *agent, struct error *error)
     return mkdir(path, 0700) < 0 && errno != EEXIST ? error_set_errno(error, errno, "%s", path) : 0;
 }
 
-static bool is_well_formed(const json_t *wanted)
-{
-    json_t *to = json_object_get(wanted, "to"), *from = json_object_get(wanted, "from");
-    if (!json_is_object(wanted) || (to != NULL && !podrules_is_label(json_text(to))) ||
-        (from != NULL && !json_is_object(from)) || json_object_size(from) > MODEL_STEPS_MAX)
-        return false;
-    JSON_OBJECT_FOREACH (step, digest, from) {
-        if (!podrules_is_label(step) || !image_digest_is_valid(json_text(digest)))
-            return false;
-    }
-    return true;
-}
-
-/* Parses and validates the annotation that lists the pod's input and output files. `ret_wanted` is
- * a new reference, or NULL if there is no annotation. */
-static int read_wanted(const struct model_pod *spec, json_t **ret_wanted, struct error *error)
+/* Decodes the annotation that lists the pod's input and output files. The result is unset if there
+ * is none, and NULL if it is invalid. Free it with `kube_free`. */
+static const struct kube_step_files *read_wanted(const struct model_pod *spec, struct error *error)
 {
     const char *text = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_FILES);
-    json_t *wanted = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    if (text != NULL && !is_well_formed(wanted)) {
-        json_decref(wanted);
-        return error_set(error, ERROR_INVALID,
-                         "annotation " MODEL_ANNOTATION_FILES
-                         " is invalid; pipelines set it, so remove it from the pod template");
-    }
-    *ret_wanted = wanted;
-    return 0;
+    json_auto_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    const struct kube_step_files *wanted = kube_decode_tree(&kube_step_files_layout, json);
+    bool is_valid = wanted->is_set && wanted->invalid_field == NULL &&
+                    (!wanted->has_to || podrules_is_label(wanted->to)) &&
+                    wanted->from.count <= MODEL_STEPS_MAX;
+    KUBE_FOREACH (input, wanted->from)
+        is_valid = is_valid && podrules_is_label(input.key) && image_digest_is_valid(input.value);
+    if (text == NULL || is_valid)
+        return wanted;
+    kube_free(wanted);
+    (void)error_set(error, ERROR_INVALID,
+                    "annotation " MODEL_ANNOTATION_FILES
+                    " is invalid; pipelines set it, so remove it from the pod template");
+    return NULL;
 }
 
 /* ---- Checking availability */
@@ -80,17 +69,19 @@ bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
                               const struct model_pod *spec, struct pulls_wait *wait)
 {
     struct error error = ERROR_INIT;
-    json_auto_t *wanted = NULL;
-    bool all = read_wanted(spec, &wanted, &error) == 0;
-    if (!all) {
+    const struct kube_step_files *wanted = read_wanted(spec, &error);
+    bool all = true;
+    if (wanted == NULL) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
         (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+        return false;
     }
-    JSON_OBJECT_FOREACH (step, digest, json_object_get(wanted, "from")) {
+    KUBE_FOREACH (input, wanted->from) {
         char name[MODEL_FILES_IMAGE_BYTES_MAX];
-        model_files_image(spec->namespace_name, json_text(digest), name);
+        model_files_image(spec->namespace_name, input.value, name);
         all = is_available(agent, pod, name, wait) && all;
     }
+    kube_free(wanted);
     return all;
 }
 
@@ -200,19 +191,21 @@ static int expect_files(const struct agent *agent, const struct agent_pod *pod,
 int step_files_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                    struct error *error)
 {
-    json_auto_t *wanted = NULL;
-    int result = read_wanted(&podspec->spec, &wanted, error);
-    const char *to = field_text(wanted, "to");
+    const struct kube_step_files *wanted = read_wanted(&podspec->spec, error);
+    if (wanted == NULL)
+        return -1;
+    int result = 0;
     size_t place = podspec->images_count;
-    JSON_OBJECT_FOREACH (step, digest, json_object_get(wanted, "from"))
+    KUBE_FOREACH (input, wanted->from)
         if (result == 0)
-            result = add_from(agent, pod, podspec, place++, step, json_text(digest), error);
-    if (result == 0 && to[0] != '\0')
+            result = add_from(agent, pod, podspec, place++, input.key, input.value, error);
+    if (result == 0 && wanted->has_to)
         result = expect_files(agent, pod, podspec->spec.namespace_name, error);
-    if (result == 0 && to[0] != '\0')
+    if (result == 0 && wanted->has_to)
         add_volume(podspec,
                    &(struct model_volume){.name = STEP_FILES_VOLUME,
                                           .size_limit_bytes = MODEL_FILES_BYTES_MAX},
-                   to);
+                   wanted->to);
+    kube_free(wanted);
     return result;
 }

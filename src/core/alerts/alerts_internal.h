@@ -4,6 +4,8 @@
 
 #include "alerts/controller.h"
 #include "base/tree.h"
+#include "model/kube/shoal.h"
+#include "store/loops.h"
 
 /* The key of a journal is this prefix, the receiver's ID, a dot, and the node that writes it. Both
  * numbers have 16 hex digits. */

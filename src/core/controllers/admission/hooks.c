@@ -3,13 +3,9 @@
 #include <stdio.h>
 
 #include "base/ascii.h"
-#include "base/json_ensure.h"
-#include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "control_internal.h"
 #include "model/admission/request.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/namespace.h"
 
 #define TYPE(plural) plural "." MODEL_ADMISSION_GROUP "//"
@@ -19,25 +15,30 @@
 #define VALIDATING   TYPE("validatingwebhookconfigurations")
 
 /* The kinds whose creation by a controller is subject to admission. */
-static const struct model_kind_info *const kinds[] = {&model_kind_pod, &model_kind_job,
-                                                      &model_kind_persistentvolumeclaim};
-#define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
+static const struct model_kind_info *const kinds[HOOK_KINDS_COUNT] = {
+    &model_kind_pod, &model_kind_job, &model_kind_persistentvolumeclaim};
 
 /* ---- Loading */
 
-struct loading {
-    struct hooks *hooks;
-    const struct store *store;
+/* All selectors must match. A binding has the second ones, and its policy the first. */
+struct hook {
+    const struct kube_label_selector *namespaces[2], *objects[2];
+    const struct hook *next;
 };
 
-static void add(struct hooks *hooks, const struct model_kind_info *kind, const json_t *first,
-                const json_t *second)
+static void add(struct hooks *hooks, size_t kind_index, struct hook hook)
 {
-    json_append_to(hooks->selectors, kind->plural, json_pack("[O?, O?]", first, second));
+    struct hook *copy = MODEL_ARENA_ARRAY(&hooks->arena, struct hook, 1);
+    for (size_t i = 0; i < 2 && hook.objects[i] != NULL; i++) {
+        copy->namespaces[i] = KUBE_COPY(&hooks->arena, hook.namespaces[i]);
+        copy->objects[i] = KUBE_COPY(&hooks->arena, hook.objects[i]);
+    }
+    copy->next = hooks->by_kind[kind_index];
+    hooks->by_kind[kind_index] = copy;
 }
 
-/* Matches the rules for an object of any name. */
-static bool rules_match(json_t *rules, const struct model_kind_info *kind)
+/* Matches a rule for an object of any name. */
+static bool rule_covers(struct bytes rule, const struct model_kind_info *kind)
 {
     const struct model_admission_request request = {.operation = "CREATE",
                                                     .api_version = kind->api_version,
@@ -46,70 +47,82 @@ static bool rules_match(json_t *rules, const struct model_kind_info *kind)
                                                     .kind_api_version = kind->api_version,
                                                     .kind = kind->name,
                                                     .namespace_name = "*",
-                                                    .name = ""};
-    JSON_ARRAY_FOREACH (rule, rules)
-        (void)json_object_del(rule, "resourceNames");
+                                                    .name = "",
+                                                    .is_name_unknown = true};
+    json_auto_t *rules = json_pack("[o]", slice_parse(rule));
     return model_admission_match_rules(rules, "Exact", &request) != NULL;
 }
 
-static bool load_webhooks(void *context, const struct store_object *object)
+static bool resources_cover(const struct kube_match_resources *resources,
+                            const struct model_kind_info *kind)
 {
-    const struct loading *loading = context;
-    json_auto_t *json = model_body_parse(object->body);
-    JSON_ARRAY_FOREACH (webhook, json_object_get(json, "webhooks"))
-        for (size_t k = 0; k < KINDS_COUNT; k++)
-            if (rules_match(json_object_get(webhook, "rules"), kinds[k]))
-                add(loading->hooks, kinds[k], webhook, NULL);
-    return true;
+    KUBE_FOREACH (rule, resources->resource_rules)
+        if (rule_covers(rule->json, kind))
+            return true;
+    return false;
+}
+
+/* A mutating webhook has all fields of a validating one. */
+static void load_webhooks(struct hooks *hooks, const struct store_object *object)
+{
+    KUBE_FOREACH (webhook, KUBE_OF(mutating_webhook_configuration, object)->webhooks)
+        for (size_t k = 0; k < HOOK_KINDS_COUNT; k++) {
+            bool covers = false;
+            KUBE_FOREACH (rule, webhook->rules)
+                covers = covers || rule_covers(rule->json, kinds[k]);
+            if (covers)
+                add(hooks, k,
+                    (struct hook){{webhook->namespace_selector}, {webhook->object_selector}, NULL});
+        }
 }
 
 /* A binding that only warns is skipped, because a controller has nobody to warn. */
-static bool load_binding(void *context, const struct store_object *object)
+static void load_binding(struct hooks *hooks, const struct store *store,
+                         const struct kube_validating_admission_policy_binding_spec *binding)
 {
-    const struct loading *loading = context;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *binding = model_body_parse(object->body);
-    const json_t *actions = field_at(binding, "spec.validationActions");
-    const json_t *narrowed = field_at(binding, "spec.matchResources");
-    json_t *rules = json_object_get(narrowed, "resourceRules");
     bool acts = false;
-    JSON_ARRAY_FOREACH (action, actions)
-        acts = acts || strcmp(json_text(action), "Warn") != 0;
-    (void)snprintf(key, sizeof(key), POLICIES "%.253s", field_text(binding, "spec.policyName"));
-    const struct store_object *stored = acts ? store_object(loading->store, key) : NULL;
-    json_auto_t *policy = stored != NULL ? model_body_parse(stored->body) : NULL;
-    const json_t *constraints = field_at(policy, "spec.matchConstraints");
-    for (size_t k = 0; k < KINDS_COUNT; k++)
-        if (rules_match(json_object_get(constraints, "resourceRules"), kinds[k]) &&
-            (json_array_size(rules) == 0 || rules_match(rules, kinds[k])))
-            add(loading->hooks, kinds[k], constraints, narrowed);
-    return true;
+    KUBE_FOREACH (action, binding->validation_actions)
+        acts = acts || action != KUBE_VALIDATION_ACTION_WARN;
+    (void)snprintf(key, sizeof(key), POLICIES "%.253s", binding->policy_name);
+    const struct store_object *policy = acts ? store_object(store, key) : NULL;
+    const struct kube_match_resources *wide =
+        KUBE_OF(validating_admission_policy, policy)->spec->match_constraints;
+    const struct kube_match_resources *narrow = binding->match_resources;
+    for (size_t k = 0; k < HOOK_KINDS_COUNT; k++)
+        if (resources_cover(wide, kinds[k]) &&
+            (narrow->resource_rules.count == 0 || resources_cover(narrow, kinds[k])))
+            add(hooks, k,
+                (struct hook){{wide->namespace_selector, narrow->namespace_selector},
+                              {wide->object_selector, narrow->object_selector},
+                              NULL});
 }
 
 static void load(struct hooks *hooks, const struct store *store)
 {
-    struct loading loading = {hooks, store};
     const uint64_t hidden_count = store_hidden_count(store);
-    hooks->selectors = json_object();
-    store_each_object(store, MUTATING, load_webhooks, &loading);
-    store_each_object(store, VALIDATING, load_webhooks, &loading);
-    store_each_object(store, BINDINGS, load_binding, &loading);
+    hooks->is_loaded = true;
+    STORE_OBJECTS_FOREACH (object, store, MUTATING)
+        load_webhooks(hooks, object);
+    STORE_OBJECTS_FOREACH (object, store, VALIDATING)
+        load_webhooks(hooks, object);
+    STORE_OBJECTS_FOREACH (object, store, BINDINGS)
+        load_binding(hooks, store, KUBE_OF(validating_admission_policy_binding, object)->spec);
     /* A quarantined configuration may match anything. */
-    for (size_t k = 0; k < KINDS_COUNT && store_hidden_count(store) != hidden_count; k++)
-        add(hooks, kinds[k], NULL, NULL);
+    for (size_t k = 0; k < HOOK_KINDS_COUNT && store_hidden_count(store) != hidden_count; k++)
+        add(hooks, k, (struct hook){.next = NULL});
 }
 
 void hooks_fini(struct hooks *hooks)
 {
-    json_decref(hooks->selectors);
-    hooks->selectors = NULL;
+    model_arena_free(hooks->arena.chunks);
+    *hooks = (struct hooks){.epoch = hooks->epoch};
 }
 
 void hooks_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
 {
     struct hooks *hooks = &control->hooks;
-    const struct model_kind_info *kind =
-        json_object_size(hooks->selectors) > 0 ? model_key_kind(key) : NULL;
+    const struct model_kind_info *kind = hooks->arena.chunks != NULL ? model_key_kind(key) : NULL;
     const bool configures = string_has_prefix(key, MUTATING) ||
                             string_has_prefix(key, VALIDATING) ||
                             string_has_prefix(key, POLICIES) || string_has_prefix(key, BINDINGS);
@@ -123,35 +136,44 @@ void hooks_key_changed(struct control *control, const char *key, boot_ms_t now_b
 
 /* ---- Matching */
 
+static const struct hook *hooks_of(struct hooks *hooks, const struct store *store,
+                                   const struct model_kind_info *kind)
+{
+    if (!hooks->is_loaded)
+        load(hooks, store);
+    for (size_t k = 0; k < HOOK_KINDS_COUNT; k++)
+        if (kinds[k] == kind)
+            return hooks->by_kind[k];
+    return NULL;
+}
+
 bool hooks_exist(struct hooks *hooks, const struct store *store, const struct model_kind_info *kind)
 {
-    if (hooks->selectors == NULL)
-        load(hooks, store);
-    return json_object_get(hooks->selectors, kind->plural) != NULL;
+    return hooks_of(hooks, store, kind) != NULL;
 }
 
-static bool varies(const char *label, const json_t *labels, const json_t *others)
+static bool varies(const char *label, const struct model_pairs *labels,
+                   const struct model_pairs *others)
 {
-    const json_t *value = json_object_get(labels, label);
-    return value != NULL && others != NULL && !json_equal(value, json_object_get(others, label));
+    const char *value = model_pairs_get(labels, label), *other = model_pairs_get(others, label);
+    return value != NULL && others->count > 0 && (other == NULL || strcmp(value, other) != 0);
 }
 
-static bool object_matches(const json_t *selector, const json_t *labels, const json_t *others)
+static bool object_matches(const struct kube_label_selector *selector,
+                           const struct model_pairs *labels, const struct model_pairs *others)
 {
-    const json_t *expressions = json_object_get(selector, "matchExpressions");
-    JSON_OBJECT_FOREACH (label, value, json_object_get(selector, "matchLabels")) {
-        if (varies(label, labels, others))
+    KUBE_FOREACH (label, selector->match_labels)
+        if (varies(label.key, labels, others))
             return true;
-    }
-    JSON_ARRAY_FOREACH (expression, expressions)
-        if (varies(field_text(expression, "key"), labels, others))
+    KUBE_FOREACH (expression, selector->match_expressions)
+        if (varies(expression->key, labels, others))
             return true;
-    return model_label_selector_matches(selector, labels);
+    return model_selector_matches(selector, labels);
 }
 
-/* Returns the labels that clients see, as a new reference. Returns NULL if the Namespace is
+/* Returns new metadata with the labels that clients see. Returns NULL if the Namespace is
  * quarantined, or if gossip has delivered its contents first. */
-static json_t *namespace_labels(const struct store *store, const char *name)
+static json_t *namespace_metadata(const struct store *store, const char *name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
@@ -160,31 +182,24 @@ static json_t *namespace_labels(const struct store *store, const char *name)
     const struct store_object *stored = store_object(store, model_key_format(&key, text));
     if (stored == NULL && (!namespace_is_builtin(name) || store_raw_object(store, text) != NULL))
         return NULL;
-    json_auto_t *namespace = stored != NULL ? model_body_parse(stored->body) : NULL;
-    json_t *labels = json_pack("{s:s}", "kubernetes.io/metadata.name", name);
-    (void)json_object_update_missing(labels, field_at(namespace, "metadata.labels"));
-    return labels;
+    json_t *labels = model_pairs_json(&KUBE_METADATA(stored)->labels);
+    (void)json_object_set_new(labels, "kubernetes.io/metadata.name", json_string(name));
+    return json_pack("{s:o}", "labels", labels);
 }
 
 bool hooks_match(struct hooks *hooks, const struct store *store, const struct model_kind_info *kind,
-                 json_t *object, const json_t *sibling)
+                 const struct kube_object_meta *object, const struct kube_object_meta *sibling)
 {
-    if (!hooks_exist(hooks, store, kind))
-        return false;
-    const json_t *all = json_object_get(hooks->selectors, kind->plural);
-    json_auto_t *namespace = namespace_labels(store, field_text(object, "metadata.namespace"));
+    const struct hook *hook = hooks_of(hooks, store, kind);
+    json_auto_t *metadata = hook != NULL ? namespace_metadata(store, object->namespace_name) : NULL;
+    KUBE_LOCAL_TREE(object_meta, parent, metadata);
     bool matches = false;
-    for (size_t i = 0; i < json_array_size(all) && !matches; i++) {
-        const json_t *sets = json_array_get(all, i);
+    for (; hook != NULL && !matches; hook = hook->next) {
         matches = true;
-        JSON_ARRAY_FOREACH (set, sets)
+        for (size_t i = 0; i < 2 && hook->objects[i] != NULL && matches; i++)
             matches =
-                matches &&
-                (namespace == NULL || model_label_selector_matches(
-                                          json_object_get(set, "namespaceSelector"), namespace)) &&
-                object_matches(json_object_get(set, "objectSelector"),
-                               field_at(object, "metadata.labels"),
-                               field_at(sibling, "metadata.labels"));
+                (!parent->is_set || model_selector_matches(hook->namespaces[i], &parent->labels)) &&
+                object_matches(hook->objects[i], &object->labels, &sibling->labels);
     }
     return matches;
 }

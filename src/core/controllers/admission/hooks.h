@@ -4,19 +4,21 @@
 #ifndef SHOAL_CONTROLLERS_ADMISSION_HOOKS_H
 #define SHOAL_CONTROLLERS_ADMISSION_HOOKS_H
 
-#include <jansson.h>
-
 #include "model/kind.h"
+#include "model/kube/kubernetes.h"
 #include "store/store.h"
+
+#define HOOK_KINDS_COUNT 3
 
 struct control;
 
 /* A zeroed struct is ready for use. */
 struct hooks {
     uint64_t epoch; /* Rises whenever an answer may change. */
-    /* Maps a resource to one array for each webhook or policy binding whose rules match its
-     * creation. The array holds the objects whose selectors must all match. NULL until loaded. */
-    json_t *selectors;
+    bool is_loaded;
+    /* For each kind, the webhooks and policy bindings whose rules match its creation. */
+    const struct hook *by_kind[HOOK_KINDS_COUNT];
+    struct model_arena arena;
 };
 
 /* Reports a changed key. Cheap unless it configures admission. */
@@ -24,10 +26,10 @@ void hooks_key_changed(struct control *control, const char *key, boot_ms_t now_b
 /* Returns true if any rule matches the creation of this kind. O(1) unless the rules changed. */
 bool hooks_exist(struct hooks *hooks, const struct store *store,
                  const struct model_kind_info *kind);
-/* Returns true if the selectors of such a rule match `object`. If `sibling` is not NULL, the labels
+/* Returns true if the selectors of such a rule match `object`. If `sibling` is set, the labels
  * in which the two differ may have any value. */
 bool hooks_match(struct hooks *hooks, const struct store *store, const struct model_kind_info *kind,
-                 json_t *object, const json_t *sibling);
+                 const struct kube_object_meta *object, const struct kube_object_meta *sibling);
 void hooks_fini(struct hooks *hooks);
 
 #endif

@@ -8,7 +8,6 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "control_internal.h"
-#include "model/encoding/json_parser.h"
 
 /* A request is forgotten after this time, which is longer than several webhooks can take. */
 #define REVIEW_MS      180000
@@ -97,8 +96,9 @@ static bool is_matched(const struct reconcile_context *ctx, const struct control
     const struct model_kind_info *kind = model_key_kind(write->key);
     if (kind->standalone || !hooks_exist(&ctx->control->hooks, ctx->view->store, kind))
         return false;
-    json_auto_t *json = model_body_parse(write->body);
-    return hooks_match(&ctx->control->hooks, ctx->view->store, kind, json, NULL);
+    KUBE_LOCAL(partial_object, object, write->body);
+    return hooks_match(&ctx->control->hooks, ctx->view->store, kind, object->metadata,
+                       &kube_object_meta_unset);
 }
 
 /* Lets a namespace with few reviews displace an answered one of another namespace, which can keep

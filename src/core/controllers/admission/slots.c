@@ -42,7 +42,10 @@ bool admission_is_matched(const struct reconcile_context *ctx,
     memcpy(draft.pod_uid, workload->uid, sizeof(draft.pod_uid));
     json_auto_t *pod = records_pod_request(ctx, workload, &draft, 0);
     json_auto_t *sibling = records_pod_request(ctx, workload, &draft, 1);
-    return pod == NULL || hooks_match(hooks, ctx->view->store, &model_kind_pod, pod, sibling);
+    KUBE_LOCAL_TREE(partial_object, first, pod);
+    KUBE_LOCAL_TREE(partial_object, second, sibling);
+    return pod == NULL ||
+           hooks_match(hooks, ctx->view->store, &model_kind_pod, first->metadata, second->metadata);
 }
 
 /* Finds the record that stands for all pods. Which nodes get a pod of a DaemonSet depends only on

@@ -6,6 +6,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
+#include "store/loops.h"
 
 /* ---- Files */
 

@@ -73,14 +73,17 @@ void termination_write_last(const struct store *store, const uint8_t workload_ui
     const enum wire_assignment_state state =
         succeeded ? WIRE_ASSIGNMENT_STATE_SUCCEEDED : WIRE_ASSIGNMENT_STATE_FAILED;
     struct store_assignment_brief last = {.node = 0};
+    uint8_t pod_uid[16];
     buf_auto_t message = BUF_INIT;
     for (int stale = 0; stale < 2; stale++)
         STORE_BRIEFS_FOREACH (brief, store, .workload_uid = workload_uid, .is_stale = stale)
             if (brief->state == state &&
-                (last.node == 0 || brief->created_wall_ms > last.created_wall_ms))
+                (last.node == 0 || brief->created_wall_ms > last.created_wall_ms)) {
                 last = *brief;
+                memcpy(pod_uid, brief->pod_uid, sizeof(pod_uid));
+            }
     const struct wire_assignment *assignment =
-        last.node != 0 ? store_assignment(store, last.node, last.pod_uid) : NULL;
+        last.node != 0 ? store_assignment(store, last.node, pod_uid) : NULL;
     if (assignment == NULL)
         return;
     json_t *images = json_array();

@@ -3,7 +3,6 @@
 
 #include "base/memory_auto.h"
 #include "controllers/quota_usage.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -113,16 +112,15 @@ static void put(const struct object_writer *writer, const char *key, struct byte
 static char *canonicalize(const struct object_writer *writer, json_t *document,
                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX], size_t *ret_size_bytes)
 {
-    const json_t *metadata = json_object_get(document, "metadata");
-    const struct model_kind_info *info =
-        model_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
+    KUBE_LOCAL_TREE(partial_object, head, document);
+    const struct model_kind_info *info = model_kind_find_api(head->api_version, head->kind);
     struct model_key key;
     char *body = NULL;
     struct error error = ERROR_INIT;
     if (info == NULL)
         object_report(writer, "cannot build the object to be created");
     else if (!model_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
-                            field_text(metadata, "name")))
+                            head->metadata->name))
         object_report(writer, "cannot create a dependent: its name is too long");
     else if (info->schema == NULL || info == model_kind_info(writer->key.kind)->revisions)
         /* Its contents are already canonical. */
@@ -147,8 +145,9 @@ void object_write(const struct object_writer *writer, json_t *document, bool nev
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
-    (void)json_object_set_new(json_object_get(document, "metadata"), "ownerReferences",
-                              json_pack("[o]", model_owner_reference(&writer->key, writer->uid)));
+    json_auto_t *patch = json_pack("{s:{s:[o]}}", "metadata", "ownerReferences",
+                                   model_owner_reference(&writer->key, writer->uid));
+    (void)json_object_update_recursive(document, patch);
     MEM_AUTO char *body = canonicalize(writer, document, key, &size_bytes);
     if (body != NULL)
         put(writer, key, (struct bytes){(const uint8_t *)body, size_bytes}, never_again);
@@ -296,15 +295,14 @@ void object_expire(const struct object_writer *writer)
 
 void object_change(const struct object_writer *writer, json_t *document)
 {
-    const json_t *metadata = json_object_get(document, "metadata");
-    const struct model_kind_info *info =
-        model_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
+    KUBE_LOCAL_TREE(partial_object, head, document);
+    const struct model_kind_info *info = model_kind_find_api(head->api_version, head->kind);
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
     bool named = info != NULL &&
                  model_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
-                               field_text(metadata, "name"));
+                               head->metadata->name);
     if (!named) {
         object_report(writer, "the stored object has no kind or name");
         json_decref(document);
