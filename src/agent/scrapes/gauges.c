@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_text.h"
 #include "model/types.h"
 
 #define BLANKS " \t"
@@ -93,9 +94,11 @@ static bool selects_series(const struct kube_label_selector *selector, const jso
         if (value == NULL || strcmp(value, pair.value) != 0)
             return false;
     }
-    KUBE_FOREACH (term, selector->match_expressions)
-        if (!model_requirement_matches(term, json_string_value(json_object_get(labels, term->key))))
+    KUBE_FOREACH (term, selector->match_expressions) {
+        const json_t *value = json_object_get(labels, term->key);
+        if (!model_requirement_matches(term, value != NULL ? json_text(value) : NULL))
             return false;
+    }
     return true;
 }
 

@@ -6,10 +6,10 @@
 #include "base/ascii.h"
 #include "base/memory_auto.h"
 #include "controllers/changes.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
+#include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
 
@@ -88,6 +88,21 @@ void saved_list(const struct store *store, const struct control_workload *worklo
     }
 }
 
+/* Leaves out the metadata that is large, and on which no pod depends. */
+static json_t *trimmed_version(struct bytes body)
+{
+    KUBE_LOCAL(partial_object, object, body);
+    json_t *version = slice_parse(body);
+    json_t *annotations = object->metadata->annotations.count > 0
+                              ? json_pack("{s:n}", MODEL_ANNOTATION_APPLIED)
+                              : NULL;
+    json_auto_t *patch =
+        json_pack("{s:{s:n, s:o*}}", "metadata", "managedFields", "annotations", annotations);
+    if (version != NULL)
+        (void)model_patch_merge(version, patch, &ERROR_INIT);
+    return version;
+}
+
 bool saved_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                  const char *key, const struct saved_template *saved)
 {
@@ -97,16 +112,13 @@ bool saved_write(const struct reconcile_context *ctx, const struct control_workl
     if (!model_key_parse(workload->key, &owner))
         return false;
     if (saved != NULL) {
-        json_t *version = slice_parse(saved->body);
-        /* These are large, and no pod depends on them. */
-        (void)json_object_del(field_at(version, "metadata"), "managedFields");
-        (void)json_object_del(field_at(version, "metadata.annotations"), MODEL_ANNOTATION_APPLIED);
         json_auto_t *json = json_pack(
             "{s:s, s:s, s:{s:s, s:s, s:[o]}, s:{s:o, s:o}, s:o*}", "apiVersion", "shoal.dev/v1",
             "kind", "JobProgress", "metadata", "name", strrchr(key, '/') + 1, "namespace",
             owner.namespace_name, "ownerReferences", model_owner_reference(&owner, workload->uid),
             "spec", "generation", json_sprintf("%016" PRIx64, saved->generation), "templateHash",
-            json_sprintf("%016" PRIx64, saved->template_hash), "version", version);
+            json_sprintf("%016" PRIx64, saved->template_hash), "version",
+            trimmed_version(saved->body));
         body = model_dump_generated(json, &write.body.size_bytes);
         write.body.data = (const uint8_t *)body;
         object_derive_uid(workload->uid, key, store_last_deletion(ctx->view->store, key),
