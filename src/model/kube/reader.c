@@ -162,9 +162,10 @@ static bool read_value(struct reader *reader, const struct kube_field *field, un
     return false;
 }
 
-static void note_invalid(struct kube_message *message, const char *name)
+static void note_invalid(struct kube_message *message, const struct kube_field *field,
+                         const char *name)
 {
-    if (message->invalid_field == NULL)
+    if (message->invalid_field == NULL && !field->is_lenient)
         message->invalid_field = name;
 }
 
@@ -176,7 +177,7 @@ static bool read_into(struct reader *reader, const struct kube_field *field,
     if (!read_value(reader, field, &value))
         return false;
     if (field->class == KUBE_CLASS_MESSAGE)
-        note_invalid(parent, value.message->invalid_field);
+        note_invalid(parent, field, value.message->invalid_field);
     memcpy(place, &value, value_bytes[field->class]);
     return true;
 }
@@ -238,7 +239,7 @@ static void read_field(struct reader *reader, struct bytes quoted_name,
         read_raw(reader);
     } else if (field->shape == KUBE_SHAPE_SINGLE ? !read_into(reader, field, message, place)
                                                  : !read_items(reader, field, message, place)) {
-        note_invalid(message, field->name);
+        note_invalid(message, field, field->name);
         reader->at = json_skip_value(reader->text, begin);
     } else if (field->flag_offset != 0) {
         ((bool *)message)[field->flag_offset] = true;

@@ -22,6 +22,7 @@ enum kube_shape { KUBE_SHAPE_SINGLE, KUBE_SHAPE_LIST, KUBE_SHAPE_MAP };
 struct kube_field {
     const char *name; /* NULL ends a table. */
     uint8_t name_bytes, class, shape;
+    uint8_t is_lenient; /* The API stores invalid values, so they only read as missing. */
     uint16_t offset;
     uint16_t flag_offset; /* Of the member has_NAME; 0 if there is none. */
     union {
