@@ -23,6 +23,9 @@ struct launch_cgroups {
 };
 
 struct launch_pod {
+    /* The pod's own settings, so that a new one needs no member here. Empty if the agent is older,
+     * so the copies below stay. */
+    struct runtime_pod pod;
     const char *pod_id;
     const char *hostname;
     bool host_network, host_ipc;

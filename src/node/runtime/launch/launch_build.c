@@ -83,6 +83,7 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
         if (volumes[i].kind == RUNTIME_VOLUME_HUGE_PAGES)
             volumes[i].size_limit_bytes = requests_huge_bytes(spec, volumes[i].page_bytes);
     *ret_launch = (struct launch_pod){
+        .pod = *spec,
         .pod_id = spec->id,
         .hostname = launch_hostname(pod, arena),
         .host_network = spec->host_network,
@@ -98,6 +99,10 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
         .shm_dir = path_in_pod(pod, arena, "shm"),
         .empty_dir = path_in_pod(pod, arena, "empty"),
     };
+    /* These can be larger than a message. */
+    ret_launch->pod.containers_count = ret_launch->pod.volumes_count = ret_launch->pod.ports_count =
+        0;
+    ret_launch->pod.hosts_extra = NULL;
     build_shared(pod, arena, ret_launch);
     groups_paths(&pod->runtime->groups, arena, spec->id, NULL, &ret_launch->cgroups);
 }
