@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/backoff.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -179,9 +180,8 @@ void pods_unpin_unknown(struct agent *agent)
  * rejects the pod again, unless it had hit a limit. */
 static void try_later(struct agent_pod *pod)
 {
-    pod->retry_pause_ms = pod->retry_pause_ms == 0 ? REJECTED_RETRY_MS : pod->retry_pause_ms * 2;
-    if (pod->retry_pause_ms > REJECTED_RETRY_MS_MAX)
-        pod->retry_pause_ms = REJECTED_RETRY_MS_MAX;
+    pod->retry_pause_ms =
+        backoff_next_ms(pod->retry_pause_ms, REJECTED_RETRY_MS, REJECTED_RETRY_MS_MAX);
     pod->retry_boot_ms = agent_now().boot_ms + pod->retry_pause_ms;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/memory.h"
 #include "codecs.h"
 #include "lifecycle/open_requests.h"
@@ -117,9 +118,8 @@ static void sandbox_failed(struct managed_pod *pod, const struct error *error)
 {
     snprintf(pod->reason, sizeof(pod->reason), "FailedCreatePodSandBox");
     snprintf(pod->message, sizeof(pod->message), "%s", error->message);
-    pod->retry_ms = pod->retry_ms == 0 ? RUNTIME_SANDBOX_RETRY_MS : pod->retry_ms * 2;
-    if (pod->retry_ms > RUNTIME_SANDBOX_RETRY_MAX)
-        pod->retry_ms = RUNTIME_SANDBOX_RETRY_MAX;
+    pod->retry_ms = (uint32_t)backoff_next_ms(pod->retry_ms, RUNTIME_SANDBOX_RETRY_MS,
+                                              RUNTIME_SANDBOX_RETRY_MAX);
     managed_pod_clear(pod);
 }
 
@@ -336,12 +336,6 @@ void managed_pod_on_stopped(struct managed_pod *pod)
     job_clear_pod(pod, pod->record.stopping);
 }
 
-static uint32_t doubled(uint32_t value_ms, uint32_t first_ms, uint32_t max_ms)
-{
-    uint32_t next_ms = value_ms == 0 ? first_ms : value_ms * 2;
-    return next_ms > max_ms ? max_ms : next_ms;
-}
-
 void managed_pod_cleared(struct managed_pod *pod, bool busy, bool discarded,
                          const struct error *error)
 {
@@ -349,7 +343,8 @@ void managed_pod_cleared(struct managed_pod *pod, bool busy, bool discarded,
     if (error != NULL && pod->cut == CUT_NOT) /* Otherwise the node has reported its fault. */
         runtime_problem(pod->runtime, pod->spec.id, error);
     if (busy || error != NULL) {
-        pod->retry_ms = doubled(pod->retry_ms, RUNTIME_CLEAR_RETRY_MS, RUNTIME_CLEAR_RETRY_MAX);
+        pod->retry_ms = (uint32_t)backoff_next_ms(pod->retry_ms, RUNTIME_CLEAR_RETRY_MS,
+                                                  RUNTIME_CLEAR_RETRY_MAX);
         deadline_set(&pod->runtime->deadlines, &pod->timer, pod->retry_ms);
         return;
     }

@@ -40,7 +40,7 @@ static bool field_is(const struct field *field, const char *text)
     return field->bytes == strlen(text) && memcmp(field->text, text, field->bytes) == 0;
 }
 
-static bool field_number(const struct field *field, uint32_t *ret_value)
+static bool field_id(const struct field *field, uint32_t *ret_value)
 {
     uint64_t value = 0;
     if (field->bytes == 0 || field->bytes > 10)
@@ -67,8 +67,8 @@ static bool find_user(const struct passwd_files *files, const char *name, uint32
     while (at != NULL && next_line(&at, end, fields, &count)) {
         uint32_t line_uid;
         uint32_t line_gid;
-        if (count < 4 || fields[0].bytes == 0 || !field_number(&fields[2], &line_uid) ||
-            !field_number(&fields[3], &line_gid))
+        if (count < 4 || fields[0].bytes == 0 || !field_id(&fields[2], &line_uid) ||
+            !field_id(&fields[3], &line_gid))
             continue;
         if (name != NULL ? !field_is(&fields[0], name) : line_uid != uid)
             continue;
@@ -90,7 +90,7 @@ static bool find_group(const struct passwd_files *files, const char *name, uint3
     struct field fields[FIELDS_MAX];
     size_t count;
     while (at != NULL && next_line(&at, end, fields, &count))
-        if (count >= 3 && field_is(&fields[0], name) && field_number(&fields[2], ret_gid))
+        if (count >= 3 && field_is(&fields[0], name) && field_id(&fields[2], ret_gid))
             return true;
     return false;
 }
@@ -128,14 +128,14 @@ static void add_memberships(const struct passwd_files *files, const char *name,
     size_t count;
     while (at != NULL && next_line(&at, end, fields, &count)) {
         uint32_t gid;
-        if (count >= 4 && field_number(&fields[2], &gid) && list_has(&fields[3], name))
+        if (count >= 4 && field_id(&fields[2], &gid) && list_has(&fields[3], name))
             add_group(identity, gid);
     }
 }
 
 static bool text_number(const char *text, uint32_t *ret_value)
 {
-    return field_number(&(struct field){text, strlen(text)}, ret_value);
+    return field_id(&(struct field){text, strlen(text)}, ret_value);
 }
 
 /* Resolves the part of USER before ':'. `ret_name` receives the user name, or "" if there is

@@ -13,6 +13,7 @@
 #include <sys/pidfd.h>
 #include <sys/socket.h>
 
+#include "base/backoff.h"
 #include "child/step.h"
 #include "child/sys.h"
 #include "codecs.h"
@@ -169,9 +170,9 @@ void ingress_proxy_exited(struct shim *shim)
     fd_close(ingress_proxy->process.pidfd);
     ingress_proxy->process.pidfd = -1;
     ingress_proxy->pause_ms =
-        now_ms - ingress_proxy->started_ms >= STABLE_MS ? PAUSE_MS : 2 * ingress_proxy->pause_ms;
-    if (ingress_proxy->pause_ms > PAUSE_MS_MAX)
-        ingress_proxy->pause_ms = PAUSE_MS_MAX;
+        now_ms - ingress_proxy->started_ms >= STABLE_MS
+            ? PAUSE_MS
+            : backoff_next_ms(ingress_proxy->pause_ms, PAUSE_MS, PAUSE_MS_MAX);
     ingress_proxy->restart_ms = now_ms + ingress_proxy->pause_ms;
 }
 
