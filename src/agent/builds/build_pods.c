@@ -17,21 +17,20 @@
 /* Also rejects the settings that the steps would silently lack. */
 static bool is_build_pod(const struct model_pod *spec)
 {
-    const struct model_container *container = &spec->containers[0];
-    return spec->containers_count == 1 && spec->init_containers_count == 0 &&
+    const struct kube_container *container = spec->fields.containers.items[0];
+    return spec->fields.containers.count == 1 && spec->fields.init_containers.count == 0 &&
            strcmp(container->image, MODEL_BUILD_IMAGE) == 0 &&
-           container->security.seccomp_profile[0] == '\0';
+           container->security_context->seccomp_profile->localhost_profile[0] == '\0';
 }
 
 struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16], bool cluster_wide,
                                struct error *error)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     const struct agent_pod *pod = agent_pod_find(agent, uid);
     /* Use the spec with which the pod started, because the object can be edited. */
     struct podspec *podspec = pod != NULL && pod->body.size_bytes > 0 &&
-                                      pod_object_find_standalone(agent, uid, key, &object)
+                                      pod_object_find_standalone(agent, uid, key) != NULL
                                   ? podspec_new(bytes_of_buf(&pod->body), error)
                                   : NULL;
     if (podspec == NULL || !is_build_pod(&podspec->spec))
@@ -70,10 +69,12 @@ static void on_deleted(void *user, enum error_code code, const char *message, st
 void build_pod_delete(struct agent *agent, const uint8_t uid[static 16])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    if (!pod_object_find_standalone(agent, uid, key, &object))
+    uint8_t object_uid[16];
+    const struct store_object *object = pod_object_find_standalone(agent, uid, key);
+    if (object == NULL)
         return;
+    memcpy(object_uid, object->uid, sizeof(object_uid));
     const struct core_request request = {
-        .verb = CORE_DELETE, .key = key, .precondition_uid = object.uid};
+        .verb = CORE_DELETE, .key = key, .precondition_uid = object_uid};
     host_submit(agent, &request, on_deleted, NULL);
 }

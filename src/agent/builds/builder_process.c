@@ -33,16 +33,17 @@ static json_t *array_of(const char *const *strings, size_t count)
 
 static json_t *setup_of(const struct agent_build *build, const struct runtime_join *join)
 {
-    const struct model_security *security = &build->podspec->spec.containers[0].security;
+    const struct kube_security_context *security =
+        build->podspec->spec.fields.containers.items[0]->security_context;
     json_t *setup = builder_setup(join, build->namespace_name);
     (void)json_object_update_new(
         setup,
         json_pack("{s:s+, s:b, s:b, s:o, s:b, s:b}", "images", build->agent->options->data_dir,
                   "/images", "nonRoot", (int)security->run_as_non_root, "noNewPrivileges",
-                  (int)security->no_new_privileges, "dropCapabilities",
-                  array_of(security->capabilities_drop.items, security->capabilities_drop.count),
+                  !security->allow_privilege_escalation, "dropCapabilities",
+                  array_of(security->capabilities->drop.items, security->capabilities->drop.count),
                   "noCache", (int)build->excludes_tenants, "needsUserNamespace",
-                  (int)build->podspec->spec.user_namespace));
+                  !build->podspec->spec.fields.host_users));
     return setup;
 }
 
@@ -218,7 +219,8 @@ static void announce(void *owner, void *context)
  * the holes of sparse files. */
 static uint64_t unpacked_bytes_max(const struct agent_build *build)
 {
-    uint64_t limit_bytes = build->podspec->spec.containers[0].resources.ephemeral_limit_bytes;
+    uint64_t limit_bytes = model_limit_of(
+        build->podspec->spec.fields.containers.items[0]->resources, "ephemeral-storage");
     return limit_bytes > 0 && limit_bytes < UNPACKED_BYTES_MAX ? limit_bytes : UNPACKED_BYTES_MAX;
 }
 

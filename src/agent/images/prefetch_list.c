@@ -103,18 +103,18 @@ static struct prefetch_image *find_or_add(struct prefetch_list *list, const char
 }
 
 /* Returns true if the pod would be allowed to fetch the image. */
-static bool may_fetch(const struct scan *scan, const char *name, enum model_pull_policy policy)
+static bool may_fetch(const struct scan *scan, const char *name, enum kube_pull_policy policy)
 {
     struct image_reference reference;
     struct loaded_image loaded;
     struct error ignored = ERROR_INIT;
     return image_reference_parse(name, &reference, &ignored) == 0 &&
            image_scope_check_name(reference.name, scan->spec.namespace_name, &ignored) == 0 &&
-           (policy != MODEL_PULL_NEVER || loaded_find(scan->agent, &reference, &loaded));
+           (policy != KUBE_PULL_POLICY_NEVER || loaded_find(scan->agent, &reference, &loaded));
 }
 
 static void add_image(struct scan *scan, const char *name, const char *digest,
-                      enum model_pull_policy policy)
+                      enum kube_pull_policy policy)
 {
     struct image_known known;
     char stored[IMAGE_REFERENCE_BYTES_MAX];
@@ -136,13 +136,12 @@ static void add_image(struct scan *scan, const char *name, const char *digest,
 
 /* Adds the images of the containers that have started. Their digests prove that the namespace may
  * use them. */
-static void add_containers(struct scan *scan, const struct wire_assignment *pod,
-                           const struct model_container *containers, size_t count)
+static void add_containers(struct scan *scan, const struct wire_assignment *pod)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    for (size_t i = 0; i < count; i++)
-        if (running_image_digest(pod, containers[i].name, digest))
-            add_image(scan, containers[i].image, digest, containers[i].pull_policy);
+    KUBE_FOREACH (container, scan->spec.all_containers)
+        if (running_image_digest(pod, container->name, digest))
+            add_image(scan, container->image, digest, container->image_pull_policy);
 }
 
 static void add_pod(void *context, const struct wire_assignment *pod, struct bytes body,
@@ -156,8 +155,7 @@ static void add_pod(void *context, const struct wire_assignment *pod, struct byt
     (void)snprintf(scan->workload_key, sizeof(scan->workload_key), "%.*s",
                    (int)pod->workload_key.size_bytes, (const char *)pod->workload_key.data);
     scan->rank = rank;
-    add_containers(scan, pod, spec->init_containers, spec->init_containers_count);
-    add_containers(scan, pod, spec->containers, spec->containers_count);
+    add_containers(scan, pod);
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == MODEL_VOLUME_IMAGE &&
             pod->state == WIRE_ASSIGNMENT_STATE_RUNNING)

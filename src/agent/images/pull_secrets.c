@@ -25,12 +25,12 @@ void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct 
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct error ignored = ERROR_INIT;
-    for (size_t i = 0; i < pod->pull_secrets.count; i++)
-        append(pod->namespace_name, pod->pull_secrets.items[i], secrets);
-    if (pod->pull_secrets.count > 0)
+    KUBE_FOREACH (secret, pod->fields.image_pull_secrets)
+        append(pod->namespace_name, secret->name, secrets);
+    if (pod->fields.image_pull_secrets.count > 0)
         return;
     (void)snprintf(key, sizeof(key), "serviceaccounts/%s/%s", pod->namespace_name,
-                   pod->service_account);
+                   pod->fields.service_account_name);
     json_auto_t *account = configs_object(agent, key, &ignored);
     const json_t *list = json_object_get(account, "imagePullSecrets");
     for (size_t i = 0; i < json_array_size(list) && i < POD_PULL_SECRETS_MAX; i++)
@@ -39,7 +39,8 @@ void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct 
 
 void pull_secrets_list_default(struct agent *agent, const char *namespace_name, struct buf *secrets)
 {
-    const struct model_pod pod = {.namespace_name = namespace_name, .service_account = "default"};
+    const struct model_pod pod = {.namespace_name = namespace_name,
+                                  .fields.service_account_name = "default"};
     if (namespace_name != NULL)
         pull_secrets_list(agent, &pod, secrets);
 }

@@ -16,7 +16,8 @@ bool tenant_tags_are_barred(struct agent *agent, const struct agent_pod *pod,
         configs_read_body(agent, pod->uid, &saved);
     const struct bytes body = bytes_of_buf(pod->body.size_bytes > 0 ? &pod->body : &saved);
     return agent->api == NULL || body.size_bytes == 0 ||
-           api_excludes_tenants(agent->api, spec->namespace_name, spec->service_account, body);
+           api_excludes_tenants(agent->api, spec->namespace_name, spec->fields.service_account_name,
+                                body);
 }
 
 int tenant_tags_admit(struct agent *agent, struct agent_pod *pod, const struct model_pod *spec,

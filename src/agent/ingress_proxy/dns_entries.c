@@ -25,7 +25,8 @@ static void put_own_domain(const struct agent_pod *pod, struct buf *value)
     struct error ignored = ERROR_INIT;
     if (pod->body.size_bytes > 0 &&
         model_pod_decode(bytes_of_buf(&pod->body), &spec, &ignored) == 0 &&
-        spec.dns.policy == MODEL_DNS_CLUSTER && spec.dns.searches.count == 0)
+        spec.fields.dns_policy == KUBE_DNS_POLICY_CLUSTER_FIRST &&
+        spec.fields.dns_config->searches.count == 0)
         buf_printf(value, "%s.svc." CLUSTER_DOMAIN, spec.namespace_name);
     model_pod_fini(&spec);
 }

@@ -13,6 +13,7 @@
 #include "network/ports.h"
 #include "network_internal.h"
 #include "os/file.h"
+#include "podspec/podspec.h"
 #include "pool/pool.h"
 #include "state/problems.h"
 
@@ -79,13 +80,12 @@ enum api_port_owner port_watch_owner(void *context, const char *namespace_name,
 
 int port_watch_check(struct agent *agent, const struct model_pod *spec, struct error *error)
 {
-    if (agent->network->ports == NULL || spec->host_network ||
+    if (agent->network->ports == NULL || spec->fields.host_network ||
         port_watch_trusts(agent, spec->namespace_name))
         return 0;
-    for (size_t i = 0; i < spec->containers_count; i++)
-        for (size_t j = 0; j < spec->containers[i].ports_count; j++) {
-            const struct model_port *declared = &spec->containers[i].ports[j];
-            struct podnet_port port = {.protocol = ip_protocols[declared->protocol]};
+    KUBE_FOREACH (container, spec->fields.containers)
+        KUBE_FOREACH (declared, container->ports) {
+            struct podnet_port port = {.protocol = podspec_ip_protocol(declared->protocol)};
             const struct podnet_pod pod = {.namespace_name = spec->namespace_name,
                                            .is_confined = true,
                                            .ports = &port,
@@ -93,7 +93,7 @@ int port_watch_check(struct agent *agent, const struct model_pod *spec, struct e
             if (declared->host_port == 0)
                 continue;
             (void)address_parse(declared->host_ip, 0, &port.host, &ERROR_INIT);
-            port.host.port = declared->host_port;
+            port.host.port = (uint16_t)declared->host_port;
             if (podnet_check_owners(agent->podnet, &pod, error) < 0)
                 return -1;
         }

@@ -87,54 +87,13 @@ bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
 
 /* ---- Volumes */
 
-static void add_mount(struct podspec *podspec, struct model_container *container, const char *step,
-                      bool read_only)
-{
-    struct model_mount *mounts =
-        arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
-    char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAME_CHARS_MAX];
-    (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", step);
-    for (size_t i = 0; i < container->mounts_count; i++) {
-        mounts[i] = container->mounts[i];
-        if (strcmp(mounts[i].path, path) == 0)
-            return; /* The user's own mount takes precedence. */
-    }
-    mounts[container->mounts_count++] =
-        (struct model_mount){.volume = podspec->spec.volumes_count - 1,
-                             .path = podspec_strdup(podspec, path),
-                             .sub_path = "",
-                             .read_only = read_only};
-    container->mounts = mounts;
-}
-
-static const struct model_container *add_mounts(struct podspec *podspec,
-                                                const struct model_container *containers,
-                                                size_t count, const char *step, bool read_only)
-{
-    struct model_container *changed = arena_alloc(&podspec->arena, count + 1, sizeof(*changed));
-    for (size_t i = 0; i < count; i++) {
-        changed[i] = containers[i];
-        add_mount(podspec, &changed[i], step, read_only);
-    }
-    return changed;
-}
-
 /* Adds the volume and mounts it in all containers. The mount point is named after `step`, the
  * pipeline step that writes the files. */
 static void add_volume(struct podspec *podspec, const struct model_volume *volume, const char *step)
 {
-    struct model_pod *spec = &podspec->spec;
-    bool read_only = volume->read_only;
-    struct model_volume *volumes =
-        arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
-    if (spec->volumes_count > 0)
-        memcpy(volumes, spec->volumes, spec->volumes_count * sizeof(*volumes));
-    volumes[spec->volumes_count++] = *volume;
-    spec->volumes = volumes;
-    spec->init_containers =
-        add_mounts(podspec, spec->init_containers, spec->init_containers_count, step, read_only);
-    spec->containers =
-        add_mounts(podspec, spec->containers, spec->containers_count, step, read_only);
+    char path[sizeof(MODEL_FILES_PATH) + 1 + MODEL_NAME_CHARS_MAX];
+    (void)snprintf(path, sizeof(path), MODEL_FILES_PATH "/%s", step);
+    podspec_add_volume(podspec, volume, path, false);
 }
 
 /* Adds the image's only layer as a volume, mounted directly from the image store. `place` is the
@@ -160,7 +119,7 @@ static int add_from(struct agent *agent, const struct agent_pod *pod, struct pod
             &(struct model_volume){.name = podspec_strdup(podspec, volume),
                                    .kind = MODEL_VOLUME_HOST_PATH,
                                    .host_path = podspec_strdup(podspec, image->lowerdirs.items[0]),
-                                   .host_path_type = MODEL_HOST_PATH_DIRECTORY,
+                                   .host_path_type = KUBE_HOST_PATH_TYPE_DIRECTORY,
                                    .read_only = true},
             step);
     image_free(image);

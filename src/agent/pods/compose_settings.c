@@ -63,18 +63,19 @@ static int request_copies(struct podspec *podspec, const char *data_dir,
 {
     const char *text = model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_COPY_FILES);
     json_auto_t *sources = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    const struct model_container *spec = &podspec->spec.containers[0];
     if (sources == NULL)
         return 0;
     struct runtime_mount *mounts =
         arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
-    for (size_t i = 0; i < spec->mounts_count; i++) {
-        const struct model_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
-        const char *source = json_string_value(json_object_get(sources, spec->mounts[i].path));
+    for (size_t i = 0; i < container->mounts_count; i++) {
+        const struct model_volume *volume =
+            model_pod_volume(&podspec->spec, container->mounts[i].volume);
+        const char *source =
+            json_string_value(json_object_get(sources, container->mounts[i].target));
         mounts[i] = container->mounts[i];
         if (source == NULL || volume->read_only || volume->kind != MODEL_VOLUME_CLAIM)
             continue;
-        const struct runtime_volume *target = &podspec->pod.volumes[spec->mounts[i].volume];
+        const struct runtime_volume *target = &podspec->pod.volumes[volume - podspec->spec.volumes];
         if (target->persistent && volume_is_data_path(data_dir, target->host_path)) {
             mounts[i].files_dir = files_dir_of(podspec, source);
             mounts[i].gets_files = mounts[i].files_dir != NULL || source[0] == '\0';
@@ -83,22 +84,16 @@ static int request_copies(struct podspec *podspec, const char *data_dir,
                 error, ERROR_INVALID,
                 "cannot copy files to %.100s: PVC %s is bound to a static or remote "
                 "PersistentVolume; mount the directory read-only, or use a named volume",
-                spec->mounts[i].path, volume->claim);
+                container->mounts[i].target, volume->claim);
         }
     }
     container->mounts = mounts;
     return 0;
 }
 
-static const char *annotation_of(const struct podspec *podspec, const char *key)
-{
-    const char *value = model_pairs_get(&podspec->spec.annotations, key);
-    return value != NULL ? value : "";
-}
-
 static bool is_enabled(const struct podspec *podspec, const char *key)
 {
-    return strcmp(annotation_of(podspec, key), "true") == 0;
+    return strcmp(model_pairs_text(&podspec->spec.annotations, key), "true") == 0;
 }
 
 /* Replaces `*text` if it has placeholders, and deducts the result from `*left_bytes`. */
@@ -129,7 +124,8 @@ static int expand_templates(struct podspec *podspec, const struct compose_task *
         [MODEL_TASK_NAME] = facts->pod_name,
         [MODEL_TASK_SLOT] = task->slot > 0 ? slot : facts->node_name,
     }};
-    const char *hostname = annotation_of(podspec, MODEL_ANNOTATION_HOSTNAME_TEMPLATE);
+    const char *hostname =
+        model_pairs_text(&podspec->spec.annotations, MODEL_ANNOTATION_HOSTNAME_TEMPLATE);
     size_t left_bytes = TEMPLATES_BYTES_MAX;
     podspec_format_uid(task->workload_uid, service_id);
     (void)snprintf(slot, sizeof(slot), "%u", task->slot);
@@ -164,7 +160,7 @@ static int set_ulimits(struct podspec *podspec, struct runtime_container *contai
 {
     _Static_assert(MODEL_ULIMITS_MAX <= RUNTIME_RLIMITS_MAX, "the runtime takes all limits");
     _Static_assert(RLIMIT_NPROC == 6 && RLIMIT_NOFILE == 7, "the model has Linux's usual numbers");
-    const char *text = annotation_of(podspec, MODEL_ANNOTATION_ULIMITS);
+    const char *text = model_pairs_text(&podspec->spec.annotations, MODEL_ANNOTATION_ULIMITS);
     struct model_ulimits limits = {.count = 0};
     if (text[0] != '\0' && !model_ulimits_parse(text, &limits))
         return error_set(error, ERROR_INVALID,
@@ -187,14 +183,14 @@ static int set_ulimits(struct podspec *podspec, struct runtime_container *contai
  * so that it cannot change the owner or the mode of the host's. */
 static void open_devices(struct podspec *podspec, struct runtime_container *container)
 {
-    const struct model_container *spec = &podspec->spec.containers[0];
     const size_t count = container->mounts_count;
     struct runtime_mount *mounts = arena_alloc(&podspec->arena, count + 1, sizeof(*mounts));
     struct runtime_file *devices = arena_alloc(&podspec->arena, count + 1, sizeof(*devices));
     container->mounts_count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct runtime_mount *mount = &container->mounts[i];
-        const struct model_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
+        const struct model_volume *volume =
+            model_pod_volume(&podspec->spec, container->mounts[i].volume);
         if (volume->kind == MODEL_VOLUME_HOST_PATH && mount->sub_path == NULL &&
             string_has_prefix(volume->name, MODEL_DEVICE_VOLUME_PREFIX))
             devices[container->host_devices_count++] =
@@ -210,7 +206,7 @@ static void open_devices(struct podspec *podspec, struct runtime_container *cont
 
 static void await_ports(const struct podspec *podspec, struct runtime_container *container)
 {
-    const char *ports = annotation_of(podspec, MODEL_ANNOTATION_AWAIT_PORTS);
+    const char *ports = model_pairs_text(&podspec->spec.annotations, MODEL_ANNOTATION_AWAIT_PORTS);
     if (ports[0] != '\0' && container->readiness_probe.action.kind == RUNTIME_ACTION_NONE &&
         container->startup_probe.action.kind == RUNTIME_ACTION_NONE)
         container->startup_probe =
@@ -222,7 +218,7 @@ static void await_ports(const struct podspec *podspec, struct runtime_container 
 int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
                            struct error *error)
 {
-    size_t first = podspec->spec.init_containers_count;
+    size_t first = podspec->spec.fields.init_containers.count;
     const struct image_health_check *check = &podspec->images[first]->config.health_check;
     struct runtime_container *container = &podspec->containers[first];
     if (is_enabled(podspec, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK) && check->command.count > 0 &&
@@ -262,7 +258,7 @@ static bool is_mounted(const struct runtime_container *container, const char *pa
 
 void compose_settings_warn(const struct podspec *podspec, char *ret_warning, size_t size_bytes)
 {
-    size_t first = podspec->spec.init_containers_count;
+    size_t first = podspec->spec.fields.init_containers.count;
     const struct image_strings *volumes = &podspec->images[first]->config.volumes;
     buf_auto_t paths = BUF_INIT;
     ret_warning[0] = '\0';

@@ -40,12 +40,13 @@ static int read_object(struct agent *agent, const struct model_pod *spec, const 
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object object;
     struct error unreadable = ERROR_INIT;
-    if (!model_config_object(spec, name, &key) ||
-        !core_object(agent->core, model_key_format(&key, text), &object))
+    if (!model_config_object(spec, name, &key))
         return 0;
-    *size_bytes += object.body.size_bytes;
+    const struct store_object *object = core_get(agent->core, model_key_format(&key, text));
+    if (object == NULL)
+        return 0;
+    *size_bytes += object->body.size_bytes;
     if (*size_bytes > OBJECTS_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
                          "the ConfigMaps and Secrets of a pod are limited to %zu MiB in total; put "

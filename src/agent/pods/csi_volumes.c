@@ -8,19 +8,18 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_ensure.h"
-#include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "csi/csi.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/kind.h"
 #include "podspec/objects.h"
 #include "podspec/pod_table.h"
 #include "runtime/active_pods.h"
 #include "service_account.h"
 #include "shoal/csi.h"
+#include "shoal/quarantine.h"
 #include "volumes/pvc.h"
 
 #define ATTRIBUTE(name)  "csi.storage.k8s.io/" name
@@ -62,21 +61,25 @@ static int add_secret(struct agent *agent, json_t *request, const char *member, 
 /* Returns a new request without the members that describe a pod. */
 static json_t *describe_claim(const struct agent *agent, const char *claim_key, struct error *error)
 {
-    json_auto_t *volume = core_csi_volume(agent->core, claim_key, error);
-    if (volume == NULL)
+    json_t *request = core_csi_volume(agent->core, claim_key, error);
+    if (request == NULL)
         return NULL;
-    json_t *request = json_pack(
-        "{s:s, s:s, s:O*, s:O*, s:O*, s:O*}", "claim", claim_key, "name",
-        field_text(volume, "name"), "accessModes", field_at(volume, "spec.accessModes"),
-        "mountOptions", field_at(volume, "spec.mountOptions"), "publishContext",
-        field_at(volume, "publishContext"), "expandToBytes", field_at(volume, "expandToBytes"));
-    (void)json_object_update(request, field_at(volume, "spec.csi"));
+    KUBE_LOCAL_TREE(persistent_volume, volume, request);
+    (void)json_object_del(request, "spec");
+    (void)json_object_set_new(request, "claim", json_string(claim_key));
+    KUBE_FOREACH (mode, volume->spec->access_modes)
+        (void)json_array_append_new(json_ensure(request, "accessModes", json_array),
+                                    json_string(kube_access_mode_names[mode]));
+    KUBE_FOREACH (option, volume->spec->mount_options)
+        (void)json_array_append_new(json_ensure(request, "mountOptions", json_array),
+                                    json_string(option));
+    (void)json_object_update_new(request, slice_parse(volume->spec->csi->json));
     return request;
 }
 
 static json_t *describe_inline(const struct model_pod *spec, const struct model_volume *volume)
 {
-    json_t *request = json_loads(volume->csi, 0, NULL);
+    json_t *request = slice_parse(volume->csi->json);
     (void)json_object_set_new(request, "claim", json_string(""));
     (void)json_object_set_new(request, "name", json_string(volume->name));
     (void)json_object_set_new(field_at(request, "nodePublishSecretRef"), "namespace",
@@ -85,29 +88,33 @@ static json_t *describe_inline(const struct model_pod *spec, const struct model_
 }
 
 /* A driver without a CSIDriver has only persistent volumes. */
-static int check_lifecycle(const json_t *request, const json_t *driver, struct error *error)
+static int check_lifecycle(const json_t *request, const struct kube_csi_driver *driver,
+                           struct error *error)
 {
     const bool is_inline = field_text(request, "claim")[0] == '\0';
-    const char *mode = is_inline ? "Ephemeral" : "Persistent";
-    if (driver != NULL ? json_list_has(field_at(driver, "spec.volumeLifecycleModes"), mode)
-                       : !is_inline)
+    const enum kube_lifecycle_mode wanted =
+        is_inline ? KUBE_LIFECYCLE_MODE_EPHEMERAL : KUBE_LIFECYCLE_MODE_PERSISTENT;
+    if (!driver->is_set && !is_inline)
         return 0;
+    KUBE_FOREACH (mode, driver->spec->volume_lifecycle_modes)
+        if (mode == wanted)
+            return 0;
     return error_set(error, ERROR_DENIED,
                      "CSIDriver %s must exist and have %s in its volumeLifecycleModes",
-                     field_text(request, "driver"), mode);
+                     field_text(request, "driver"), kube_lifecycle_mode_names[wanted]);
 }
 
 static int add_tokens(struct agent *agent, const struct podspec *podspec,
-                      const struct podspec_place *place, const json_t *driver, json_t *request,
-                      struct error *error)
+                      const struct podspec_place *place, const struct kube_csi_driver *driver,
+                      json_t *request, struct error *error)
 {
     json_auto_t *tokens = json_object();
     buf_auto_t encoded = BUF_INIT;
-    JSON_ARRAY_FOREACH (wanted, field_at(driver, "spec.tokenRequests")) {
-        const char *audience = field_text(wanted, "audience");
+    KUBE_FOREACH (wanted, driver->spec->token_requests) {
+        const char *audience = wanted->audience;
         json_t *token = service_account_token(
             agent, &podspec->spec, place, audience,
-            (uint64_t)field_number(wanted, "expirationSeconds", TOKEN_TTL_S), error);
+            wanted->has_expiration_seconds ? wanted->expiration_seconds : TOKEN_TTL_S, error);
         if (token == NULL)
             return -1;
         (void)json_object_set_new(tokens, audience, token);
@@ -115,7 +122,7 @@ static int add_tokens(struct agent *agent, const struct podspec *podspec,
     if (json_object_size(tokens) == 0)
         return 0;
     MEM_AUTO char *text = json_dumps(tokens, JSON_COMPACT);
-    const bool is_secret = field_true(driver, "spec.serviceAccountTokenInSecrets");
+    const bool is_secret = driver->spec->service_account_token_in_secrets;
     base64_encode(bytes_of_string(text), &encoded);
     return json_object_set_new(
         json_ensure(request, is_secret ? "nodePublishSecret" : "podAttributes", json_object),
@@ -124,23 +131,25 @@ static int add_tokens(struct agent *agent, const struct podspec *podspec,
 
 /* Adds what depends on the pod, and what its driver asks for. */
 static int add_pod(struct agent *agent, const struct podspec *podspec,
-                   const struct podspec_place *place, const json_t *driver, json_t *request,
-                   struct error *error)
+                   const struct podspec_place *place, const struct kube_csi_driver *driver,
+                   json_t *request, struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
     (void)json_object_update_new(
-        request, json_pack("{s:s, s:s, s:s, s:s}", "tenant", spec->namespace_name, "podID",
-                           podspec->id, "podUID", podspec->facts.pod_uid, "fsGroupPolicy",
-                           field_text(driver, "spec.fsGroupPolicy")));
-    if (spec->fs_group != MODEL_ID_NONE)
-        (void)json_object_set_new(request, "fsGroup", json_integer(spec->fs_group));
-    if (field_true(driver, "spec.podInfoOnMount"))
+        request,
+        json_pack("{s:s, s:s, s:s, s:s}", "tenant", spec->namespace_name, "podID", podspec->id,
+                  "podUID", podspec->facts.pod_uid, "fsGroupPolicy",
+                  driver->is_set ? kube_fs_group_policy_names[driver->spec->fs_group_policy] : ""));
+    if (spec->fields.security_context->has_fs_group)
+        (void)json_object_set_new(
+            request, "fsGroup", json_integer((json_int_t)spec->fields.security_context->fs_group));
+    if (driver->spec->pod_info_on_mount)
         (void)json_object_set_new(
             request, "podAttributes",
             json_pack("{s:s, s:s, s:s, s:s, s:s}", ATTRIBUTE("pod.name"), podspec->facts.pod_name,
                       ATTRIBUTE("pod.namespace"), spec->namespace_name, ATTRIBUTE("pod.uid"),
                       podspec->facts.pod_uid, ATTRIBUTE("serviceAccount.name"),
-                      spec->service_account, ATTRIBUTE("ephemeral"),
+                      spec->fields.service_account_name, ATTRIBUTE("ephemeral"),
                       field_text(request, "claim")[0] == '\0' ? "true" : "false"));
     return check_lifecycle(request, driver, error) < 0 ||
                    add_secret(agent, request, "nodeStageSecret", error) < 0 ||
@@ -185,15 +194,18 @@ static int publish_volume(struct agent *agent, const struct podspec *podspec,
                           const struct podspec_place *place, const struct model_volume *volume,
                           bool is_repeated, struct error *error)
 {
-    struct error missing = ERROR_INIT;
+    char text[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    struct model_key key;
     json_auto_t *request = describe_volume(agent, &podspec->spec, volume, error);
     if (request == NULL)
         return error->code != ERROR_NONE ? -1 : 0;
-    json_auto_t *driver =
-        read_named(agent, MODEL_KIND_CSIDRIVER, "", field_text(request, "driver"), &missing);
-    if (driver == NULL && missing.code != ERROR_NOT_FOUND)
-        return error_set(error, missing.code, "%s", missing.message);
-    if (is_repeated && !field_true(driver, "spec.requiresRepublish"))
+    if (model_key_set(&key, MODEL_KIND_CSIDRIVER, "", field_text(request, "driver")) &&
+        core_is_quarantined(agent->core, model_key_format(&key, text)))
+        return error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", text);
+    const struct store_object *object = core_get(agent->core, text);
+    /* A copy, because issuing a token may step the core. */
+    KUBE_LOCAL(csi_driver, driver, object != NULL ? object->body : (struct bytes){0});
+    if (is_repeated && !driver->spec->requires_republish)
         return 0;
     if (add_pod(agent, podspec, place, driver, request, error) < 0)
         return -1;
@@ -293,20 +305,13 @@ static bool republish_pod(void *context, const struct runtime_pod *running)
     return true;
 }
 
-static bool find_republisher(void *context, const struct store_object *object)
-{
-    bool *found = context;
-    json_auto_t *driver = model_stored_parse(object->body.data, object->body.size_bytes);
-    *found = field_true(driver, "spec.requiresRepublish");
-    return !*found;
-}
-
 void csi_volumes_republish(struct agent *agent)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool found = false;
-    core_each_object(agent->core, model_key_prefix(&model_kind_csidriver, NULL, prefix),
-                     find_republisher, &found);
+    CORE_OBJECTS_FOREACH (object, agent->core,
+                          model_key_prefix(&model_kind_csidriver, NULL, prefix))
+        found = found || KUBE_OF(csi_driver, object)->spec->requires_republish;
     if (found)
         runtime_each_active_pod(agent->runtime, republish_pod, agent);
 }

@@ -50,8 +50,9 @@ static int find_image(const struct addition *addition, struct image **ret_image,
     const struct model_pod *spec = &addition->podspec->spec;
     buf_auto_t secrets = BUF_INIT;
     pull_secrets_list(addition->agent, spec, &secrets);
-    return namespace_images_find(addition->agent, spec->namespace_name, spec->containers[0].image,
-                                 buf_text(&secrets), ret_image, error);
+    return namespace_images_find(addition->agent, spec->namespace_name,
+                                 spec->fields.containers.items[0]->image, buf_text(&secrets),
+                                 ret_image, error);
 }
 
 /* Both the new container's privileges and the pod's count, because they share namespaces. */
@@ -59,7 +60,7 @@ static int check_tag(const struct addition *addition, struct error *error)
 {
     const struct model_pod *spec = &addition->podspec->spec;
     const struct image *image = addition->podspec->images[0];
-    const char *name = spec->containers[0].image;
+    const char *name = spec->fields.containers.items[0]->image;
     struct agent_pod *pod = agent_pod_find(addition->agent, addition->pod_uid);
     return addition->is_privileged || pod == NULL
                ? image_scope_check_privileged(image, spec->namespace_name, name, error)
@@ -122,18 +123,20 @@ static void on_pull(void *user, const struct api_pull *state)
         try_start(addition);
         return;
     }
-    (void)error_prefix(&error, "image %s", addition->podspec->spec.containers[0].image);
+    (void)error_prefix(&error, "image %s",
+                       addition->podspec->spec.fields.containers.items[0]->image);
     finish(addition, &error);
 }
 
 static bool has_image(const struct addition *addition)
 {
-    const struct model_container *container = &addition->podspec->spec.containers[0];
+    const struct kube_container *container = addition->podspec->spec.fields.containers.items[0];
     struct error ignored = ERROR_INIT;
     struct image *image = NULL;
-    if (container->pull_policy == MODEL_PULL_ALWAYS || find_image(addition, &image, &ignored) < 0)
+    if (container->image_pull_policy == KUBE_PULL_POLICY_ALWAYS ||
+        find_image(addition, &image, &ignored) < 0)
         /* With pull policy Never, a missing image is reported when the container is started. */
-        return container->pull_policy == MODEL_PULL_NEVER;
+        return container->image_pull_policy == KUBE_PULL_POLICY_NEVER;
     image_free(image);
     return true;
 }
@@ -177,8 +180,8 @@ void ephemeral_add(void *context, const uint8_t pod_uid[static 16], const char *
     }
     if (result == 0)
         result = pull_client_join(agent, addition->podspec->spec.namespace_name,
-                                  addition->podspec->spec.containers[0].image, on_pull, addition,
-                                  &addition->pull, &error);
+                                  addition->podspec->spec.fields.containers.items[0]->image,
+                                  on_pull, addition, &addition->pull, &error);
     if (result < 0)
         finish(addition, &error);
 }

@@ -17,7 +17,6 @@
 #include "images/sources/copies.h"
 #include "images/tenant_tags.h"
 #include "model/admission/runtime_class.h"
-#include "model/encoding/json_field.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/identity.h"
 #include "network/podnet.h"
@@ -41,7 +40,7 @@
 
 struct wanted_image {
     const char *name;
-    enum model_pull_policy policy;
+    enum kube_pull_policy policy;
     const char *container; /* The container that runs the image, or NULL for a volume. */
     const char *namespace_name;
 };
@@ -59,7 +58,7 @@ static bool has_image(struct agent *agent, const struct wanted_image *wanted,
     }
     if (request->loaded.digest[0] != '\0')
         return has && strcmp(known.manifest_digest, request->loaded.digest) == 0;
-    return has && (wanted->policy != MODEL_PULL_ALWAYS || !known.is_pulled) &&
+    return has && (wanted->policy != KUBE_PULL_POLICY_ALWAYS || !known.is_pulled) &&
            image_scope_is_usable(agent->options->data_dir, &known, reference, request->secrets);
 }
 
@@ -86,7 +85,7 @@ static bool is_available(struct agent *agent, struct agent_pod *pod,
     bool loaded = loaded_find(agent, &reference, &request.loaded);
     if (has_image(agent, wanted, &reference, &request))
         return true;
-    if (wanted->policy != MODEL_PULL_NEVER || loaded)
+    if (wanted->policy != KUBE_PULL_POLICY_NEVER || loaded)
         return pulls_join(agent, pod, &request);
     (void)snprintf(wait->reason, sizeof(wait->reason), "ErrImageNeverPull");
     (void)snprintf(wait->message, sizeof(wait->message),
@@ -100,33 +99,32 @@ static bool is_available(struct agent *agent, struct agent_pod *pod,
 /* Returns true if the node has the data of a source volume. Otherwise starts getting it. Either
  * way, the node keeps the data while the pod waits. */
 static bool has_source(struct agent *agent, struct agent_pod *pod, const char *namespace_name,
-                       const char *description)
+                       const struct model_volume *volume)
 {
     char name[MODEL_SOURCE_NAME_BYTES], image[IMAGE_REFERENCE_BYTES_MAX];
-    core_source_name(agent->core, namespace_name, description, name);
+    core_source_name(agent->core, namespace_name, volume->source, name);
     source_copy_note_use(agent, name);
     /* A change of the Secret ends the backoff. */
     buf_auto_t secret = BUF_INIT;
-    json_auto_t *attributes = json_loads(description, 0, NULL);
-    buf_printf(&secret, "%s/%s", namespace_name, field_text(attributes, "secret"));
+    buf_printf(&secret, "%s/%s", namespace_name, volume->csi->node_publish_secret_ref->name);
     return pulls_join(agent, pod,
                       &(struct fetch_request){.image = source_copy_image(name, image),
                                               .secrets = buf_text(&secret),
-                                              .source = description});
+                                              .source = volume->source});
 }
 
 bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct podspec *podspec,
                       struct pulls_wait *ret_wait)
 {
     const struct model_pod *spec = &podspec->spec;
-    size_t containers_count = spec->init_containers_count + spec->containers_count;
+    size_t containers_count = spec->all_containers.count;
     struct pulls_wait wait = {.reason = ""};
     buf_auto_t secrets = BUF_INIT;
     bool ready = true;
     pull_secrets_list(agent, spec, &secrets);
     for (size_t i = 0; i < containers_count; i++) {
-        const struct model_container *container = podspec_container(podspec, i);
-        const struct wanted_image wanted = {container->image, container->pull_policy,
+        const struct kube_container *container = podspec->spec.all_containers.items[i];
+        const struct wanted_image wanted = {container->image, container->image_pull_policy,
                                             container->name, spec->namespace_name};
         ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
     }
@@ -137,7 +135,7 @@ bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct p
         if (volume->kind == MODEL_VOLUME_IMAGE)
             ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
         else if (volume->kind == MODEL_VOLUME_SOURCE)
-            ready = has_source(agent, pod, spec->namespace_name, volume->source) && ready;
+            ready = has_source(agent, pod, spec->namespace_name, volume) && ready;
     }
     *ret_wait = wait;
     return ready;
@@ -181,7 +179,7 @@ static int check_scope(struct agent *agent, const struct podspec *podspec, struc
 /* Pins the container's image, under a name that includes the container's index, and adds the image
  * to `podspec`. */
 static int pin_image(struct agent *agent, struct podspec *podspec, struct agent_pod *pod,
-                     const struct model_container *container, struct error *error)
+                     const struct kube_container *container, struct error *error)
 {
     char name[PIN_NAME_BYTES];
     struct image **image = &podspec->images[podspec->images_count];
@@ -248,10 +246,10 @@ static int pin_images(struct agent *agent, struct podspec *podspec, struct agent
                       struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
-    size_t count = spec->init_containers_count + spec->containers_count;
+    size_t count = spec->all_containers.count;
     size_t size_bytes = 0;
     for (size_t i = 0; i < count; i++)
-        if (pin_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0 ||
+        if (pin_image(agent, podspec, pod, podspec->spec.all_containers.items[i], error) < 0 ||
             count_config(podspec->images[i], &size_bytes, error) < 0)
             return -1;
     for (size_t i = 0; i < spec->volumes_count; i++)
@@ -292,7 +290,7 @@ int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
                          struct podspec_place *place, struct error *error)
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
-    if (!podspec->spec.user_namespace)
+    if (podspec->spec.fields.host_users)
         return 0;
     pod_id_format(place->uid, id);
     return runtime_choose_users(agent->runtime, id, &place->users_base, error);
@@ -354,7 +352,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     if (complete)
         (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
     if (result == 0 &&
-        (check_runtime_class(agent, podspec->spec.runtime_class, error) < 0 ||
+        (check_runtime_class(agent, podspec->spec.fields.runtime_class_name, error) < 0 ||
          pvc_read(agent, podspec, error) < 0 || remote_servers_find(agent, podspec, error) < 0 ||
          csi_volumes_publish(agent, podspec, &place, error) < 0)) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
@@ -367,7 +365,8 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0 &&
         apply_compose_settings(agent, pod, podspec, error) == 0) {
-        podspec->pod.priority = core_priority(agent->core, podspec->spec.priority_class);
+        podspec->pod.priority =
+            core_priority(agent->core, podspec->spec.fields.priority_class_name);
         if (configs_write(agent, pod, &podspec, error) == 0) {
             *ret_podspec = podspec;
             return 0;

@@ -7,33 +7,27 @@
 #include "podspec/pod_table.h"
 #include "runtime/runtime.h"
 
-static bool apply(void *context, const struct store_object *object)
+static void apply(struct agent *agent, const struct store_object *object)
 {
-    struct agent *agent = context;
     const struct agent_pod *pod = pod_object_of(agent, object, NULL);
     char id[RUNTIME_POD_ID_CHARS + 1];
-    struct model_pod spec;
-    struct error ignored = ERROR_INIT;
     if (pod == NULL)
-        return true;
+        return;
     configs_refresh(agent);
-    if (pod->state == AGENT_POD_WAITING || model_pod_decode(object->body, &spec, &ignored) < 0)
-        return true;
     pod_id_format(pod->uid, id);
-    runtime_shorten_deadline(agent->runtime, id, (uint64_t)spec.active_deadline_seconds * 1000);
-    model_pod_fini(&spec);
-    return true;
+    if (pod->state != AGENT_POD_WAITING)
+        runtime_shorten_deadline(agent->runtime, id,
+                                 KUBE_OF(pod, object)->spec->active_deadline_seconds * 1000);
 }
 
 void pod_object_changed(struct agent *agent, const char *key)
 {
-    struct store_object object;
-    if (core_object(agent->core, key, &object))
-        (void)apply(agent, &object);
+    apply(agent, core_get(agent->core, key));
 }
 
 void pod_object_apply_all(struct agent *agent)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    core_each_object(agent->core, model_key_prefix(&model_kind_pod, NULL, prefix), apply, agent);
+    CORE_OBJECTS_FOREACH (object, agent->core, model_key_prefix(&model_kind_pod, NULL, prefix))
+        apply(agent, object);
 }

@@ -16,29 +16,29 @@
 #include "service_account.h"
 #include "service_links.h"
 
-static bool reads_own_size(const struct model_container *spec)
+static bool reads_own_size(const struct kube_container *spec)
 {
-    for (size_t i = 0; i < spec->env_count; i++)
-        if (spec->env[i].value.source == MODEL_VALUE_AMOUNT)
+    KUBE_FOREACH (variable, spec->env)
+        if (variable->value_from->resource_field_ref->is_set)
             return true;
     return false;
 }
 
 /* Returns true if the variable `name` is an amount, or may expand to one. */
-static bool may_hold_size(const struct model_container *spec, const char *name)
+static bool may_hold_size(const struct kube_container *spec, const char *name)
 {
-    for (size_t i = spec->env_count; i > 0; i--) {
-        const struct model_value *value = &spec->env[i - 1].value;
-        if (strcmp(spec->env[i - 1].name, name) == 0)
-            return value->source == MODEL_VALUE_AMOUNT ||
-                   (value->source == MODEL_VALUE_TEXT && strstr(value->text, "$(") != NULL);
+    for (size_t i = spec->env.count; i > 0; i--) {
+        const struct kube_env_var *variable = spec->env.items[i - 1];
+        if (strcmp(variable->name, name) == 0)
+            return variable->value_from->resource_field_ref->is_set ||
+                   strstr(variable->value, "$(") != NULL;
     }
     return false;
 }
 
 /* Evaluates the variables and arguments again. Without the image, the result is the end of `argv`.
  */
-static int rebuild_process(struct podspec *podspec, const struct model_container *spec,
+static int rebuild_process(struct podspec *podspec, const struct kube_container *spec,
                            struct runtime_resize *resize, struct error *error)
 {
     struct model_process process;
@@ -57,11 +57,18 @@ static int rebuild_process(struct podspec *podspec, const struct model_container
     return 0;
 }
 
+static bool restarts_for(const struct kube_container *spec, const char *resource)
+{
+    const struct kube_container_resize_policy *policy =
+        KUBE_FIND(spec->resize_policy, resource_name, resource);
+    return policy != NULL && policy->restart_policy == KUBE_RESIZE_RESTART_RESTART_CONTAINER;
+}
+
 static void resize_in_runtime(struct agent *agent, struct podspec *podspec,
                               const struct podspec_place *place)
 {
     const struct model_pod *pod = &podspec->spec;
-    const size_t count = pod->init_containers_count + pod->containers_count;
+    const size_t count = pod->all_containers.count;
     struct runtime_resize resizes[POD_CONTAINERS_MAX];
     struct error error = ERROR_INIT;
     service_links_add(agent, podspec);
@@ -69,11 +76,11 @@ static void resize_in_runtime(struct agent *agent, struct podspec *podspec,
     const bool has_configs = configs_read(agent, podspec, place, &error) == 0;
     podspec_set_facts(podspec, place);
     for (size_t i = 0; i < count; i++) {
-        const struct model_container *spec = podspec_container(podspec, i);
+        const struct kube_container *spec = podspec->spec.all_containers.items[i];
         resizes[i] = (struct runtime_resize){
-            .size = CONTAINER_SIZE_OF(spec->resources),
-            .restarts_for_cpu = spec->restarts_for_cpu,
-            .restarts_for_memory = spec->restarts_for_memory,
+            .size = model_size_of(spec->resources),
+            .restarts_for_cpu = restarts_for(spec, "cpu"),
+            .restarts_for_memory = restarts_for(spec, "memory"),
             .oom_score_adj = model_oom_score_adj(pod, spec, place->pods_memory_bytes)};
         if (reads_own_size(spec) &&
             (!has_configs || model_config_check(pod, podspec->configs, &error) < 0 ||

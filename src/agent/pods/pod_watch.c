@@ -52,11 +52,11 @@ static struct update_fetch *update_find(struct agent *agent, const uint8_t old_u
 static void update_add(struct agent *agent, const struct pod_watch *watch)
 {
     struct update_fetch *update = MEM_NEW(struct update_fetch);
-    struct store_object workload;
+    const struct store_object *workload = core_get(agent->core, watch->workload_key);
     memcpy(update->old_uid, watch->pod_uid, sizeof(update->old_uid));
     update->template_hash = watch->update_hash;
-    if (core_object(agent->core, watch->workload_key, &workload))
-        update->podspec = podspec_new(workload.body, &ERROR_INIT);
+    if (workload != NULL)
+        update->podspec = podspec_new(workload->body, &ERROR_INIT);
     if (update->podspec != NULL)
         update->pod.key = mem_strdup(update->podspec->spec.namespace_name);
     LIST_INSERT_HEAD(&agent->pods->updates, update, link);

@@ -8,7 +8,7 @@
 
 struct links {
     struct podspec *podspec;
-    struct model_env env[RUNTIME_SERVICE_LINKS_MAX];
+    struct model_pair env[RUNTIME_SERVICE_LINKS_MAX];
     size_t count;
 };
 
@@ -27,10 +27,8 @@ static void put(struct links *links, const char *value, const char *format, ...)
         return;
     for (char *c = name; *c != '\0'; c++)
         *c = *c == '-' ? '_' : *c >= 'a' && *c <= 'z' ? (char)(*c - 'a' + 'A') : *c;
-    struct arena *arena = &links->podspec->arena;
-    links->env[links->count++] = (struct model_env){
-        .name = (const char *)arena_copy(arena, name, strlen(name)).data,
-        .value = {.text = (const char *)arena_copy(arena, value, strlen(value)).data}};
+    links->env[links->count++] = (struct model_pair){podspec_strdup(links->podspec, name),
+                                                     podspec_strdup(links->podspec, value)};
 }
 
 /* Adds the variables of Docker's legacy container links. */
@@ -75,32 +73,11 @@ static bool put_service(void *context, const struct service *service)
     return links->count < RUNTIME_SERVICE_LINKS_MAX;
 }
 
-static const struct model_container *
-add_links(const struct links *links, const struct model_container *containers, size_t count)
-{
-    struct arena *arena = &links->podspec->arena;
-    struct model_container *changed = arena_alloc(arena, count + 1, sizeof(*changed));
-    for (size_t i = 0; i < count; i++) {
-        struct model_env *env =
-            arena_alloc(arena, links->count + containers[i].env_count, sizeof(*env));
-        memcpy(env, links->env, links->count * sizeof(*env));
-        if (containers[i].env_count > 0)
-            memcpy(env + links->count, containers[i].env, containers[i].env_count * sizeof(*env));
-        changed[i] = containers[i];
-        changed[i].env = env;
-        changed[i].env_count += links->count;
-    }
-    return changed;
-}
-
 void service_links_add(const struct agent *agent, struct podspec *podspec)
 {
     struct model_pod *spec = &podspec->spec;
     struct links links = {.podspec = podspec};
-    if (!spec->no_service_links)
+    if (spec->fields.enable_service_links)
         services_each(core_services(agent->core), spec->namespace_name, put_service, &links);
-    if (links.count == 0)
-        return;
-    spec->init_containers = add_links(&links, spec->init_containers, spec->init_containers_count);
-    spec->containers = add_links(&links, spec->containers, spec->containers_count);
+    podspec_add_variables(podspec, links.env, links.count);
 }

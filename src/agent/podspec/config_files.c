@@ -41,7 +41,7 @@ int config_files_write(int dir_fd, const char *name, uint32_t mode, struct bytes
 
 struct directory {
     int fd;
-    int64_t group; /* Group that may read the files; MODEL_ID_NONE for root. */
+    const struct kube_pod_security_context *security;
     uint32_t users_base;
 };
 
@@ -49,9 +49,9 @@ struct directory {
 static int put_owned(int dir_fd, const char *name, const struct directory *directory,
                      const struct model_file *file, struct error *error)
 {
-    bool owned = directory->group != MODEL_ID_NONE;
+    bool owned = directory->security->has_fs_group;
     uid_t user = directory->users_base + file->user;
-    gid_t group = directory->users_base + (owned ? (gid_t)directory->group : 0);
+    gid_t group = directory->users_base + (gid_t)directory->security->fs_group;
     if (config_files_write(dir_fd, name, file->mode | (owned ? 0440 : 0), file->data, error) < 0)
         return -1;
     return (!owned && user == 0) || fchownat(dir_fd, name, user, group, AT_SYMLINK_NOFOLLOW) == 0
@@ -183,7 +183,8 @@ int config_files_update(int volume_fd, const struct model_volume *volume,
         return 0;
     (void)dirtree_remove(volume_fd, generation); /* Remove any partial directory left by a crash. */
     int fd = config_files_open_directory(volume_fd, generation, error);
-    struct directory directory = {.fd = fd, .group = pod->fs_group, .users_base = users_base};
+    struct directory directory = {
+        .fd = fd, .security = pod->fields.security_context, .users_base = users_base};
     int result =
         fd < 0 ? -1 : model_config_each_file(volume, pod, facts, put_file, &directory, error);
     fd_close(fd);

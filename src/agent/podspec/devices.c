@@ -191,15 +191,6 @@ static struct held find_held(const struct agent *agent, const char *pod_id)
     return held;
 }
 
-/* Returns the number of devices of this kind that the container requests. */
-static size_t requested_count(const struct model_container *container, const char *kind)
-{
-    for (size_t i = 0; i < container->resources.extended_count; i++)
-        if (strcmp(container->resources.extended[i].name, kind) == 0)
-            return container->resources.extended[i].count;
-    return 0;
-}
-
 /* Assigns each container i a range of the pod's devices, starting at `begins[i]`, and returns the
  * total needed. An init container shares devices with the containers that start after it exits. */
 static size_t divide(const struct podspec *podspec, const char *kind,
@@ -207,9 +198,10 @@ static size_t divide(const struct podspec *podspec, const char *kind,
 {
     size_t taken = 0, needed = 0;
     for (size_t i = 0; i < podspec->images_count; i++) {
-        const struct model_container *container = podspec_container(podspec, i);
-        size_t requested = requested_count(container, kind);
-        bool ends = i < podspec->spec.init_containers_count && !container->sidecar;
+        const struct kube_container *container = podspec->spec.all_containers.items[i];
+        size_t requested = model_units_of(container->resources, kind);
+        bool ends = i < podspec->spec.fields.init_containers.count &&
+                    container->restart_policy != KUBE_RESTART_POLICY_ALWAYS;
         begins[i] = taken;
         needed = taken + requested > needed ? taken + requested : needed;
         taken += ends ? 0 : requested;
@@ -302,7 +294,7 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
     for (size_t i = 0; i < podspec->images_count; i++) {
         const struct device_request request = {
             podspec->id, i, kind, chosen + begins[i],
-            requested_count(podspec_container(podspec, i), kind->name)};
+            model_units_of(podspec->spec.all_containers.items[i]->resources, kind->name)};
         if (request.count > 0 && grant_shares(agent, podspec, &request, wait, error) < 0)
             return -1;
     }
@@ -311,22 +303,19 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
 
 /* Fails if a resource has vanished since the pod was admitted, so that the pod does not start
  * without its devices. Resources that clients add to the Node need no devices. */
-static int check_resources_exist(const struct agent *agent, const struct model_container *container,
+static int check_resources_exist(const struct agent *agent, const struct kube_container *container,
                                  struct error *error)
 {
     struct core_member self;
-    if (container->resources.extended_count == 0 ||
-        !core_member(agent->core, agent->identity.id, &self))
+    if (!core_member(agent->core, agent->identity.id, &self))
         return 0;
     const struct wire_resources *capacity = &self.record->capacity;
-    for (size_t i = 0; i < container->resources.extended_count; i++) {
-        const struct model_resource *resource = &container->resources.extended[i];
-        bool exists = resource->count == 0;
+    KUBE_FOREACH (limit, container->resources->limits) {
+        bool exists = model_units_of(container->resources, limit.key) == 0;
         for (size_t j = 0; j < capacity->devices_count && !exists; j++)
-            exists = bytes_equal_string(capacity->devices[j].name, resource->name);
+            exists = bytes_equal_string(capacity->devices[j].name, limit.key);
         if (!exists)
-            return error_set(error, ERROR_UNAVAILABLE, "this node no longer has %s",
-                             resource->name);
+            return error_set(error, ERROR_UNAVAILABLE, "this node no longer has %s", limit.key);
     }
     return 0;
 }
@@ -337,7 +326,7 @@ int devices_grant(struct agent *agent, const uint8_t pod_uid[static 16], struct 
     const struct device_table *table = &agent->devices->table;
     pod_id_format(pod_uid, podspec->id);
     for (size_t i = 0; i < podspec->images_count; i++)
-        if (check_resources_exist(agent, podspec_container(podspec, i), error) < 0)
+        if (check_resources_exist(agent, podspec->spec.all_containers.items[i], error) < 0)
             return -1;
     for (size_t i = 0; i < table->kinds_count; i++)
         if (device_table_get(table, table->kinds[i].name) == &table->kinds[i] &&

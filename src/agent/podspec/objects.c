@@ -17,7 +17,7 @@
 
 json_t *configs_object(struct agent *agent, const char *key, struct error *error)
 {
-    struct store_object object;
+    const struct store_object *object = core_get(agent->core, key);
     const struct model_kind_info *kind = model_key_kind(key);
     /* Fail instead of reporting a quarantined object as missing, which would delete the files of
      * optional volumes. */
@@ -25,11 +25,11 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
         (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
         return NULL;
     }
-    if (!core_object(agent->core, key, &object)) {
+    if (object == NULL) {
         (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
         return NULL;
     }
-    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     if (kind == NULL || !kind->sealed || vault_open(&agent->api_host, key, json, error) == 0)
         return json;
     json_decref(json);
@@ -65,48 +65,40 @@ void configs_read_body(struct agent *agent, const uint8_t uid[static 16], struct
         buf_append_text(body, strchr(buf_text(&text), '\n') + 1);
 }
 
-struct search {
-    struct agent *agent;
-    const uint8_t *pod_uid; /* NULL to find any pod on this node. */
-    struct agent_pod *found;
-};
-
-static bool consider(struct search *search, const uint8_t pod_uid[static 16])
+static struct agent_pod *find_if_wanted(struct agent *agent, const uint8_t uid[static 16],
+                                        const uint8_t *wanted_uid)
 {
-    if (search->pod_uid == NULL || memcmp(search->pod_uid, pod_uid, 16) == 0)
-        search->found = agent_pod_find(search->agent, pod_uid);
-    return search->found == NULL;
-}
-
-static bool consider_assignment(void *context, const struct wire_assignment *assignment)
-{
-    return consider(context, assignment->pod_uid);
+    return wanted_uid == NULL || memcmp(wanted_uid, uid, 16) == 0 ? agent_pod_find(agent, uid)
+                                                                  : NULL;
 }
 
 struct agent_pod *pod_object_of(struct agent *agent, const struct store_object *object,
                                 const uint8_t *pod_uid)
 {
-    struct search search = {.agent = agent, .pod_uid = pod_uid};
-    if (consider(&search, object->uid))
-        core_each_assignment_of(agent->core, object->uid, consider_assignment, &search);
-    return search.found;
+    struct agent_pod *pod = object != NULL ? find_if_wanted(agent, object->uid, pod_uid) : NULL;
+    if (object != NULL && pod == NULL)
+        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(agent->core), .workload_uid = object->uid)
+            if ((pod = find_if_wanted(agent, assignment->pod_uid, pod_uid)) != NULL)
+                break;
+    return pod;
 }
 
 void pod_object_read(struct agent *agent, const struct podspec_place *place,
                      struct podspec *podspec)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    struct error ignored = ERROR_INIT;
     (void)snprintf(key, sizeof(key), "%s/%s", model_kind_pod.plural, place->key);
-    if (!core_object(agent->core, key, &object) ||
-        pod_object_of(agent, &object, place->uid) == NULL ||
-        model_pod_decode(object.body, &podspec->object, &ignored) < 0)
+    const struct store_object *object = core_get(agent->core, key);
+    if (pod_object_of(agent, object, place->uid) == NULL)
         return;
-    podspec_format_uid(object.uid, podspec->object_uid);
-    podspec->spec.labels = podspec->object.labels;
-    podspec->spec.annotations = podspec->object.annotations;
-    podspec->spec.active_deadline_seconds = podspec->object.active_deadline_seconds;
+    const struct kube_pod *pod = KUBE_OF(pod, object);
+    if (kube_check(pod->metadata, &ERROR_INIT) < 0 || kube_check(pod->spec, &ERROR_INIT) < 0)
+        return;
+    const struct kube_object_meta *metadata = KUBE_COPY(&podspec->spec.arena, pod->metadata);
+    podspec_format_uid(object->uid, podspec->object_uid);
+    podspec->spec.labels = metadata->labels;
+    podspec->spec.annotations = metadata->annotations;
+    podspec->spec.fields.active_deadline_seconds = pod->spec->active_deadline_seconds;
 }
 
 /* Appends the pod's template, or a Pod that was built from it. */
@@ -114,12 +106,11 @@ static void read_template(struct agent *agent, const struct wire_assignment *ass
                           const char *key, struct buf *body)
 {
     const struct agent_pod *pod = agent_pod_find(agent, assignment->pod_uid);
-    struct store_object object;
+    const struct store_object *object = core_get(agent->core, key);
     if (pod != NULL && pod->body.size_bytes > 0)
         buf_append(body, pod->body.data, pod->body.size_bytes);
-    else if (core_object(agent->core, key, &object) &&
-             pod_object_of(agent, &object, assignment->pod_uid) != NULL)
-        buf_append(body, object.body.data, object.body.size_bytes);
+    else if (pod_object_of(agent, object, assignment->pod_uid) != NULL)
+        buf_append(body, object->body.data, object->body.size_bytes);
     else
         (void)core_pod_mirror(agent->core, assignment, body);
 }
@@ -152,25 +143,29 @@ struct podspec *pod_object_describe(struct agent *agent, const struct runtime_po
     return pod_object_describe_uid(agent, uid, name);
 }
 
-bool pod_object_find_standalone(struct agent *agent, const uint8_t uid[static 16],
-                                char key[static MODEL_KEY_TEXT_BYTES_MAX],
-                                struct store_object *ret_object)
+const struct store_object *pod_object_find_standalone(struct agent *agent,
+                                                      const uint8_t uid[static 16],
+                                                      char key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
     if (assignment == NULL)
-        return false;
+        return NULL;
     (void)snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", (int)assignment->workload_key.size_bytes,
                    (const char *)assignment->workload_key.data);
     const struct model_kind_info *kind = model_key_kind(key);
-    return kind != NULL && kind->standalone && core_object(agent->core, key, ret_object) &&
-           memcmp(ret_object->uid, assignment->slot.workload_uid, sizeof(ret_object->uid)) == 0;
+    const struct store_object *object =
+        kind != NULL && kind->standalone ? core_get(agent->core, key) : NULL;
+    return object != NULL &&
+                   memcmp(object->uid, assignment->slot.workload_uid, sizeof(object->uid)) == 0
+               ? object
+               : NULL;
 }
 
 bool pod_object_has_build_image(struct agent *agent, const uint8_t uid[static 16])
 {
     static const char image[] = "\"image\":\"" MODEL_BUILD_IMAGE "\"";
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    return pod_object_find_standalone(agent, uid, key, &object) &&
-           memmem(object.body.data, object.body.size_bytes, image, strlen(image)) != NULL;
+    const struct store_object *object = pod_object_find_standalone(agent, uid, key);
+    return object != NULL &&
+           memmem(object->body.data, object->body.size_bytes, image, strlen(image)) != NULL;
 }

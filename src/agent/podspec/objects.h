@@ -36,13 +36,13 @@ struct podspec *pod_object_describe_uid(struct agent *agent, const uint8_t uid[s
  * terminating or its template is no longer stored. */
 struct podspec *pod_object_describe(struct agent *agent, const struct runtime_pod *running);
 /* Returns the local pod that the object describes, or NULL. The object has the UID of that pod, or
- * is the pod's workload. */
+ * is the pod's workload. It may be NULL. */
 struct agent_pod *pod_object_of(struct agent *agent, const struct store_object *object,
                                 const uint8_t *pod_uid);
-/* Finds the Pod object of a pod that no workload created. */
-bool pod_object_find_standalone(struct agent *agent, const uint8_t uid[static 16],
-                                char key[static MODEL_KEY_TEXT_BYTES_MAX],
-                                struct store_object *ret_object);
+/* Returns the Pod object of a pod that no workload created, or NULL. */
+const struct store_object *pod_object_find_standalone(struct agent *agent,
+                                                      const uint8_t uid[static 16],
+                                                      char key[static MODEL_KEY_TEXT_BYTES_MAX]);
 bool pod_object_has_build_image(struct agent *agent, const uint8_t uid[static 16]);
 
 #endif

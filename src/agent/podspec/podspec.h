@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "base/arena.h"
 #include "image/image.h"
@@ -20,9 +21,7 @@ struct podspec_grant;
 
 struct podspec {
     struct model_pod spec;
-    /* The stored Pod object, if there is one. Parts of `spec` point into it (pod_object.h). */
-    struct model_pod object;
-    char object_uid[37];
+    char object_uid[37]; /* That of the stored Pod object, or "". */
     /* One per container, init containers first. Owned. */
     struct image *images[RUNTIME_CONTAINERS_MAX];
     size_t images_count;
@@ -65,17 +64,39 @@ struct podspec_place {
  * if it has too many containers or volumes. */
 struct podspec *podspec_new(struct bytes canonical, struct error *error);
 void podspec_free(struct podspec *podspec); /* Accepts NULL. */
-/* Returns a container by index, counting init containers first. */
-const struct model_container *podspec_container(const struct podspec *podspec, size_t index);
+/* Adds variables to every container. The containers' own take precedence. Borrows the strings. */
+void podspec_add_variables(struct podspec *podspec, const struct model_pair *variables,
+                           size_t count);
+/* Adds a volume, and mounts it in each container that has no mount at `path`, nor below it if
+ * `needs_subtree`. */
+void podspec_add_volume(struct podspec *podspec, const struct model_volume *volume,
+                        const char *path, bool needs_subtree);
 /* Returns a copy of the string that lives as long as the podspec. */
-const char *podspec_strdup(struct podspec *podspec, const char *text);
+static inline const char *podspec_strdup(struct podspec *podspec, const char *text)
+{
+    return (const char *)arena_copy(&podspec->arena, text, strlen(text)).data;
+}
+
 /* Formats a UID as Kubernetes does: 8-4-4-4-12. */
 void podspec_format_uid(const uint8_t uid[static 16], char text[static 37]);
+uint8_t podspec_ip_protocol(enum kube_protocol protocol);
 /* Fills in `id`, `uid` and `facts`. */
 void podspec_set_facts(struct podspec *podspec, const struct podspec_place *place);
 /* Calls `podspec_set_facts` and fills in `pod`. Requires the images of all containers. */
 int podspec_translate(struct podspec *podspec, const struct podspec_place *place,
                       struct error *error);
+
+/* Defined in podspec_container.c. */
+
+/* The step of `podspec_translate` that fills in a container. `index` counts init containers first.
+ */
+int podspec_build_container(struct podspec *podspec, const struct podspec_place *place,
+                            size_t index, struct runtime_container *container, struct error *error);
+
+static inline uint32_t podspec_ms(uint64_t seconds)
+{
+    return seconds > UINT32_MAX / 1000 ? UINT32_MAX : (uint32_t)seconds * 1000;
+}
 
 /* Defined in podspec_volumes.c. */
 

@@ -8,29 +8,33 @@ static void put_list(struct buf *text, const char *before, const struct model_st
         buf_printf(text, "%s%s", before, items->items[i]);
 }
 
-const char *resolv_conf_build(const struct model_dns *dns, const char *namespace_name,
-                              const char *dns_ip, struct arena *arena)
+const char *resolv_conf_build(const struct model_pod *pod, const char *dns_ip, struct arena *arena)
 {
-    bool cluster = dns->policy == MODEL_DNS_CLUSTER;
-    buf_auto_t text = BUF_INIT;
-    if (dns->policy == MODEL_DNS_HOST && dns->servers.count == 0 && dns->searches.count == 0 &&
-        dns->options[0] == '\0')
+    const struct kube_pod_dns_config *dns = pod->fields.dns_config;
+    const bool cluster = pod->fields.dns_policy == KUBE_DNS_POLICY_CLUSTER_FIRST;
+    buf_auto_t text = BUF_INIT, options = BUF_INIT;
+    KUBE_FOREACH (option, dns->options)
+        if (model_dns_option_is_valid(option))
+            buf_printf(&options, " %s%s%s", option->name, option->value[0] != '\0' ? ":" : "",
+                       option->value);
+    if (pod->fields.dns_policy == KUBE_DNS_POLICY_DEFAULT && dns->nameservers.count == 0 &&
+        dns->searches.count == 0 && options.size_bytes == 0)
         return NULL;
     if (cluster || dns->searches.count > 0)
         buf_append_text(&text, "search");
     /* The DNS server appends the host's own search domains (dns/resolve.h). */
     if (cluster)
         buf_printf(&text, " %s.svc." CLUSTER_DOMAIN " svc." CLUSTER_DOMAIN " " CLUSTER_DOMAIN,
-                   namespace_name);
+                   pod->namespace_name);
     put_list(&text, " ", &dns->searches);
     if (cluster)
         buf_printf(&text, "\nnameserver %s", dns_ip);
-    put_list(&text, "\nnameserver ", &dns->servers);
+    put_list(&text, "\nnameserver ", &dns->nameservers);
     /* As in Kubernetes, this lets programs resolve both "web" and "web.shop". */
     if (cluster)
         buf_append_text(&text, "\noptions ndots:5");
-    if (dns->options[0] != '\0') /* A later option overrides one with the same name. */
-        buf_printf(&text, "\noptions %s", dns->options);
+    if (options.size_bytes > 0) /* A later option overrides one with the same name. */
+        buf_printf(&text, "\noptions%s", buf_text(&options));
     buf_append_byte(&text, '\n');
     return (const char *)arena_copy(arena, text.data, text.size_bytes).data;
 }

@@ -6,8 +6,7 @@
 #include "model/decode/pod.h"
 
 /* Returns the contents in `arena`, or NULL if the pod uses the host's file unchanged. With
- * MODEL_DNS_HOST, they are additions to that file. */
-const char *resolv_conf_build(const struct model_dns *dns, const char *namespace_name,
-                              const char *dns_ip, struct arena *arena);
+ * the policy Default, they are additions to that file. */
+const char *resolv_conf_build(const struct model_pod *pod, const char *dns_ip, struct arena *arena);
 
 #endif

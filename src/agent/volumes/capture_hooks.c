@@ -57,9 +57,9 @@ static const char *choose_container(const struct podspec *podspec)
     const struct model_pod *spec = &podspec->spec;
     const char *name = model_pairs_get(&spec->annotations, MODEL_HOOK_CONTAINER);
     if (name == NULL)
-        return spec->containers[0].name;
-    for (size_t i = 0; i < spec->init_containers_count + spec->containers_count; i++)
-        if (strcmp(podspec_container(podspec, i)->name, name) == 0)
+        return spec->fields.containers.items[0]->name;
+    for (size_t i = 0; i < spec->all_containers.count; i++)
+        if (strcmp(podspec->spec.all_containers.items[i]->name, name) == 0)
             return name;
     return NULL;
 }

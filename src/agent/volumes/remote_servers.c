@@ -127,7 +127,7 @@ int remote_servers_find(struct agent *agent, struct podspec *podspec, struct err
         if (!podspec_remote(podspec, volume, &remote))
             continue;
         const char *title = model_volume_type_find(remote.type)->title;
-        if (spec->user_namespace)
+        if (!spec->fields.host_users)
             return error_set(error, ERROR_UNSUPPORTED,
                              "volume %s is on an %s server, which does not support user "
                              "namespaces: hostUsers must not be false",

@@ -3,11 +3,12 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/memory_auto.h"
 
 /* A container, and one of its mounts that can write to the PVC. */
 struct instance {
-    const struct model_container *container;
-    const struct model_mount *mount;
+    const struct kube_container *container;
+    const struct kube_volume_mount *mount;
 };
 
 /* Returns true if one path is the other, or a directory above it. "" is above all paths. */
@@ -35,7 +36,7 @@ static bool have_same_short_name(const char *a, const char *b)
 }
 
 /* Returns a word of the container's command and arguments, or NULL after the last one. */
-static const char *word_at(const struct model_container *container, size_t index)
+static const char *word_at(const struct kube_container *container, size_t index)
 {
     if (index < container->command.count)
         return container->command.items[index];
@@ -65,7 +66,7 @@ static bool is_default_program(const char *word, const char *image)
            (suffix[0] == '\0' || strcmp(suffix, "d") == 0 || strcmp(suffix, "-server") == 0);
 }
 
-static size_t skip_default_program(const struct model_container *container)
+static size_t skip_default_program(const struct kube_container *container)
 {
     size_t index = 0;
     while (word_at(container, index) != NULL &&
@@ -76,7 +77,7 @@ static size_t skip_default_program(const struct model_container *container)
 
 /* Compares the words before the first option, because options only tune a program. Those of an
  * interpreter name the script, so they count. */
-static bool run_same_program(const struct model_container *a, const struct model_container *b)
+static bool run_same_program(const struct kube_container *a, const struct kube_container *b)
 {
     bool counts_options = false;
     for (size_t i = skip_default_program(a), k = skip_default_program(b);; i++, k++) {
@@ -91,11 +92,11 @@ static bool run_same_program(const struct model_container *a, const struct model
     }
 }
 
-static bool have_same_port(const struct model_container *a, const struct model_container *b)
+static bool have_same_port(const struct kube_container *a, const struct kube_container *b)
 {
-    for (size_t i = 0; i < a->ports_count; i++)
-        for (size_t k = 0; k < b->ports_count; k++)
-            if (a->ports[i].container_port == b->ports[k].container_port)
+    KUBE_FOREACH (first, a->ports)
+        KUBE_FOREACH (second, b->ports)
+            if (first->container_port == second->container_port)
                 return true;
     return false;
 }
@@ -110,9 +111,10 @@ static bool is_database_directory(const char *path)
  * its port. /var/lib holds the private state of programs (FHS 3.0, 5.8). */
 static bool is_second_instance(struct instance a, struct instance b, bool is_shared_on_purpose)
 {
-    const bool is_same_path = paths_overlap(a.mount->path, b.mount->path);
-    const bool is_same_state = is_same_path && string_has_prefix(a.mount->path, "/var/lib/") &&
-                               string_has_prefix(b.mount->path, "/var/lib/");
+    const bool is_same_path = paths_overlap(a.mount->mount_path, b.mount->mount_path);
+    const bool is_same_state = is_same_path &&
+                               string_has_prefix(a.mount->mount_path, "/var/lib/") &&
+                               string_has_prefix(b.mount->mount_path, "/var/lib/");
     const bool is_same_image = have_same_short_name(a.container->image, b.container->image);
     const bool is_same_server = is_same_path && have_same_port(a.container, b.container);
     if (!paths_overlap(a.mount->sub_path, b.mount->sub_path) ||
@@ -120,44 +122,44 @@ static bool is_second_instance(struct instance a, struct instance b, bool is_sha
         return false;
     const bool is_alike =
         is_same_image || is_same_server ||
-        (is_same_state && (!is_shared_on_purpose || is_database_directory(a.mount->path)));
+        (is_same_state && (!is_shared_on_purpose || is_database_directory(a.mount->mount_path)));
     return (is_same_state && is_same_server) ||
            (is_alike && run_same_program(a.container, b.container));
 }
 
-/* Where the search through a pod's containers and their mounts continues. */
-struct instance_cursor {
-    size_t container, mount;
-};
-
-static bool next_instance(const struct model_pod *pod, const char *claim,
-                          struct instance_cursor *at, struct instance *ret_instance)
+/* Returns a new array. Skips the init containers that exit. */
+static struct instance *list_instances(const struct model_pod *pod, const char *claim,
+                                       size_t *ret_count)
 {
-    for (; at->container < pod->containers_count + pod->init_containers_count; at->container++) {
-        const bool is_init = at->container >= pod->containers_count;
-        const struct model_container *container =
-            is_init ? &pod->init_containers[at->container - pod->containers_count]
-                    : &pod->containers[at->container];
-        while ((!is_init || container->sidecar) && at->mount < container->mounts_count) {
-            const struct model_mount *mount = &container->mounts[at->mount++];
-            const struct model_volume *volume = &pod->volumes[mount->volume];
-            *ret_instance = (struct instance){container, mount};
-            if (volume->kind == MODEL_VOLUME_CLAIM && strcmp(volume->claim, claim) == 0 &&
-                !volume->read_only && !mount->read_only && !mount->sub_path_expands)
-                return true;
+    struct instance *instances = NULL;
+    size_t count = 0, capacity = 0;
+    for (size_t i = 0; i < pod->all_containers.count; i++) {
+        const struct kube_container *container = pod->all_containers.items[i];
+        if (i < pod->fields.init_containers.count &&
+            container->restart_policy != KUBE_RESTART_POLICY_ALWAYS)
+            continue;
+        KUBE_FOREACH (mount, container->volume_mounts) {
+            const struct model_volume *volume = model_pod_volume(pod, mount->name);
+            if (volume->kind != MODEL_VOLUME_CLAIM || strcmp(volume->claim, claim) != 0 ||
+                volume->read_only || mount->read_only || mount->sub_path_expr[0] != '\0')
+                continue;
+            MEM_GROW(instances, count, capacity);
+            instances[count++] = (struct instance){container, mount};
         }
-        at->mount = 0;
     }
-    return false;
+    *ret_count = count;
+    return instances;
 }
 
 bool pods_run_second_instance(const struct model_pod *a, const struct model_pod *b,
                               const char *claim, bool is_shared_on_purpose)
 {
-    struct instance first, second;
-    for (struct instance_cursor i = {0, 0}; next_instance(a, claim, &i, &first);)
-        for (struct instance_cursor k = {0, 0}; next_instance(b, claim, &k, &second);)
-            if (is_second_instance(first, second, is_shared_on_purpose))
+    size_t first_count = 0, second_count = 0;
+    MEM_AUTO struct instance *first = list_instances(a, claim, &first_count);
+    MEM_AUTO struct instance *second = list_instances(b, claim, &second_count);
+    for (size_t i = 0; i < first_count; i++)
+        for (size_t k = 0; k < second_count; k++)
+            if (is_second_instance(first[i], second[k], is_shared_on_purpose))
                 return true;
     return false;
 }

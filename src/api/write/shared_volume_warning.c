@@ -37,16 +37,14 @@ struct writer_check {
 
 /* ---- Volumes */
 
-static const struct model_container *find_mounter(const struct model_container *containers,
-                                                  size_t count, size_t volume)
+static const struct kube_container *find_mounter(struct kube_container_list containers,
+                                                 const struct model_volume *volume)
 {
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k < containers[i].mounts_count; k++) {
-            const struct model_mount *mount = &containers[i].mounts[k];
+    KUBE_FOREACH (container, containers)
+        KUBE_FOREACH (mount, container->volume_mounts)
             /* subPathExpr is the usual way to give each pod a directory of its own. */
-            if (mount->volume == volume && !mount->read_only && !mount->sub_path_expands)
-                return &containers[i];
-        }
+            if (mount->name == volume->name && !mount->read_only && mount->sub_path_expr[0] == '\0')
+                return container;
     return NULL;
 }
 
@@ -62,16 +60,16 @@ static bool is_same_volume(const struct model_volume *a, const struct model_volu
 }
 
 /* Returns the first container of the pod that can write to the volume, or NULL. */
-static const struct model_container *find_writer(const struct model_pod *pod,
-                                                 const struct model_volume *volume)
+static const struct kube_container *find_writer(const struct model_pod *pod,
+                                                const struct model_volume *volume)
 {
-    const struct model_container *found = NULL;
+    const struct kube_container *found = NULL;
     for (size_t i = 0; i < pod->volumes_count && found == NULL; i++) {
         if (pod->volumes[i].read_only || !is_same_volume(&pod->volumes[i], volume))
             continue;
-        found = find_mounter(pod->containers, pod->containers_count, i);
+        found = find_mounter(pod->fields.containers, &pod->volumes[i]);
         if (found == NULL)
-            found = find_mounter(pod->init_containers, pod->init_containers_count, i);
+            found = find_mounter(pod->fields.init_containers, &pod->volumes[i]);
     }
     return found;
 }
@@ -87,8 +85,8 @@ static bool is_host_data(const struct model_volume *volume)
             (volume->host_path[length] == '/' || volume->host_path[length] == '\0'))
             return false;
     }
-    return volume->host_path_type != MODEL_HOST_PATH_SOCKET &&
-           volume->host_path_type != MODEL_HOST_PATH_CHAR_DEVICE;
+    return volume->host_path_type != KUBE_HOST_PATH_TYPE_SOCKET &&
+           volume->host_path_type != KUBE_HOST_PATH_TYPE_CHAR_DEVICE;
 }
 
 static bool is_directory(const struct model_volume *volume)

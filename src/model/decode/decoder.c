@@ -116,21 +116,6 @@ const char *const *model_decode_strings(struct model_decoder *decoder, const jso
     return strings;
 }
 
-const struct model_pair *model_decode_named_values(struct model_decoder *decoder,
-                                                   const json_t *object, const char *key,
-                                                   size_t *ret_count)
-{
-    const json_t *list = model_decode_list(decoder, object, key);
-    *ret_count = json_array_size(list);
-    struct model_pair *pairs = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pair, *ret_count);
-    for (size_t i = 0; i < *ret_count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        pairs[i].key = model_decode_text(decoder, item, "name");
-        pairs[i].value = model_decode_text(decoder, item, "value");
-    }
-    return pairs;
-}
-
 static int compare_pairs(const void *a, const void *b)
 {
     return strcmp(((const struct model_pair *)a)->key, ((const struct model_pair *)b)->key);

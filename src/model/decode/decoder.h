@@ -13,8 +13,6 @@
 #include "model/kube/arena.h"
 #include "model/types.h"
 
-#define MODEL_ID_MAX 2147483647 /* The Kubernetes limit for user and group IDs. */
-
 struct model_decoder {
     struct model_arena arena;
     char invalid_field[64]; /* Name of the first invalid field, or "". */
@@ -38,10 +36,6 @@ json_t *model_decode_item(struct model_decoder *decoder, const json_t *list, siz
 /* Decodes a list of strings into an array of `*ret_count` items. */
 const char *const *model_decode_strings(struct model_decoder *decoder, const json_t *object,
                                         const char *key, size_t *ret_count);
-/* Decodes a list of {"name", "value"} into an array of `*ret_count` pairs, in the same order. */
-const struct model_pair *model_decode_named_values(struct model_decoder *decoder,
-                                                   const json_t *object, const char *key,
-                                                   size_t *ret_count);
 /* Decodes a map of strings. */
 struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_t *object,
                                       const char *key);

@@ -1,199 +1,233 @@
 #include "model/decode/pod.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "admission/resource_amounts.h"
-#include "container.h"
-#include "decoder.h"
-#include "model/encoding/json_field.h"
+#include "base/memory_auto.h"
+#include "kube/reader.h"
+#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
+#include "model/pod/downward_api.h"
 #include "model/pod/huge_pages.h"
-#include "pod/pvc_templates.h"
+#include "model/units/quantity.h"
+#include "pod/app_armor.h"
 #include "validation/formats.h"
+#include "value_sources.h"
 #include "volumes/source.h"
 
-static void decode_volumes(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
+/* The pod has its own copy of the template, so it may change the lists and their items. A missing
+ * message is a shared constant. */
+static void *owned(const void *part)
 {
-    const json_t *list = model_decode_list(decoder, spec, "volumes");
-    size_t count = json_array_size(list);
-    struct model_volume *volumes = MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        volumes[i] = model_decode_volume(decoder, item);
-        if (volumes[i].has_huge_pages)
-            volumes[i].page_bytes =
-                model_huge_page_bytes_of_medium(spec, field_text(item, "emptyDir.medium"));
+    return (void *)(uintptr_t)part;
+}
+
+/* ---- What the types cannot check. Each function returns true if the value is usable. */
+
+static bool are_amounts(struct model_pairs amounts)
+{
+    KUBE_FOREACH (amount, amounts)
+        if ((strcmp(amount.key, "cpu") == 0
+                 ? model_quantity_parse_milli
+                 : model_quantity_parse_whole)(amount.value, &(uint64_t){0}) != MODEL_QUANTITY_OK)
+            return false;
+    return true;
+}
+
+bool model_dns_option_is_valid(const struct kube_pod_dns_config_option *option)
+{
+    return model_format_fits(MODEL_FORMAT_LABEL_VALUE, option->name) &&
+           model_format_fits(MODEL_FORMAT_LABEL_VALUE, option->value);
+}
+
+static bool has_action(const struct kube_probe *probe)
+{
+    return !probe->is_set || probe->exec->command.count > 0 || probe->http_get->is_set ||
+           probe->tcp_socket->is_set || probe->grpc->is_set;
+}
+
+static bool is_runnable(const struct kube_container *container)
+{
+    KUBE_FOREACH (variable, container->env) {
+        buf_auto_t object = BUF_INIT;
+        if (variable->value_from->is_set &&
+            !model_value_is_valid(model_env_value(variable, &object)))
+            return false;
     }
+    return container->name[0] != '\0' && container->image[0] != '\0' &&
+           are_amounts(container->resources->limits) &&
+           are_amounts(container->resources->requests) && has_action(container->startup_probe) &&
+           has_action(container->readiness_probe) && has_action(container->liveness_probe);
+}
+
+/* ---- Containers */
+
+static int compare_mounts(const void *a, const void *b)
+{
+    const struct kube_volume_mount *const *first = a, *const *second = b;
+    return strcmp((*first)->mount_path, (*second)->mount_path);
+}
+
+/* Objects hold a path as the user wrote it, such as "/data/". The runtime needs one spelling. As
+ * with the kubelet, a relative path starts at the root. */
+static bool resolve_mounts(struct model_pod *pod, struct kube_volume_mount_list mounts)
+{
+    KUBE_FOREACH (item, mounts) {
+        struct kube_volume_mount *mount = owned(item);
+        const struct model_volume *volume = model_pod_volume(pod, mount->name);
+        if (volume == NULL)
+            return false;
+        MEM_AUTO char *clean = model_path_clean(mount->mount_path);
+        mount->mount_path = model_arena_text(&pod->arena, clean, strlen(clean));
+        mount->name = volume->name;
+    }
+    if (mounts.count > 0)
+        qsort(owned(mounts.items), mounts.count, sizeof(void *), compare_mounts);
+    return true;
+}
+
+static void inherit_security(struct model_pod *pod, struct kube_container *container)
+{
+    const struct kube_pod_security_context *shared = pod->fields.security_context;
+    struct kube_security_context *own = model_arena_alloc(&pod->arena, 1, sizeof(*own));
+    *own = *container->security_context;
+    if (!own->has_run_as_user)
+        own->run_as_user = shared->run_as_user;
+    if (!own->has_run_as_group)
+        own->run_as_group = shared->run_as_group;
+    if (!own->has_run_as_non_root)
+        own->run_as_non_root = shared->run_as_non_root;
+    own->has_run_as_user |= shared->has_run_as_user;
+    own->has_run_as_group |= shared->has_run_as_group;
+    if (!own->seccomp_profile->is_set)
+        own->seccomp_profile = shared->seccomp_profile;
+    if (!own->app_armor_profile->is_set)
+        own->app_armor_profile = model_app_armor_inherited(pod, container->name);
+    /* Unlike in Kubernetes, privilege escalation is off by default (docs/adr/0008). */
+    if (!own->has_allow_privilege_escalation)
+        own->allow_privilege_escalation = own->privileged;
+    container->security_context = own;
+}
+
+static bool resolve_containers(struct model_pod *pod)
+{
+    const struct kube_pod_spec *spec = &pod->fields;
+    struct kube_container **all = model_arena_alloc(
+        &pod->arena, spec->init_containers.count + spec->containers.count, sizeof(void *));
+    pod->all_containers.items = all;
+    KUBE_FOREACH (container, spec->init_containers)
+        all[pod->all_containers.count++] = owned(container);
+    KUBE_FOREACH (container, spec->containers)
+        all[pod->all_containers.count++] = owned(container);
+    KUBE_FOREACH (container, pod->all_containers) {
+        if (!is_runnable(container) || !resolve_mounts(pod, container->volume_mounts))
+            return false;
+        inherit_security(pod, container);
+        KUBE_FOREACH (port, container->ports)
+            if (spec->host_network && port->host_port == 0)
+                ((struct kube_container_port *)owned(port))->host_port = port->container_port;
+    }
+    return spec->containers.count > 0;
+}
+
+/* ---- The pod */
+
+const struct model_volume *model_pod_volume(const struct model_pod *pod, const char *name)
+{
+    for (size_t i = 0; i < pod->volumes_count; i++)
+        if (strcmp(pod->volumes[i].name, name) == 0)
+            return &pod->volumes[i];
+    return NULL;
+}
+
+static bool resolve_volumes(struct model_pod *pod, struct kube_persistent_volume_claim_list claims)
+{
+    struct model_volume *volumes =
+        model_arena_alloc(&pod->arena, pod->fields.volumes.count + claims.count, sizeof(*volumes));
     pod->volumes = volumes;
-    pod->volumes_count = count;
-}
-
-static const struct model_container *
-decode_containers(struct model_decoder *decoder, const json_t *spec, const char *key,
-                  const struct model_container_context *context, size_t *ret_count)
-{
-    const json_t *list = model_decode_list(decoder, spec, key);
-    *ret_count = json_array_size(list);
-    struct model_container *containers =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_container, *ret_count);
-    for (size_t i = 0; i < *ret_count; i++)
-        model_decode_container(decoder, context, model_decode_item(decoder, list, i),
-                               &containers[i]);
-    return containers;
-}
-
-static void decode_groups(struct model_decoder *decoder, const json_t *security,
-                          struct model_pod *pod)
-{
-    const json_t *list = model_decode_list(decoder, security, "supplementalGroups");
-    size_t count = json_array_size(list);
-    int64_t *groups = MODEL_ARENA_ARRAY(&decoder->arena, int64_t, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = json_array_get(list, i);
-        groups[i] = json_integer_value(item);
-        if (!json_is_integer(item) || groups[i] < 0 || groups[i] > MODEL_ID_MAX)
-            model_decode_fail(decoder, "supplementalGroups");
+    KUBE_FOREACH (source, pod->fields.volumes) {
+        struct model_volume *volume = &volumes[pod->volumes_count++];
+        if (!model_decode_volume(&pod->arena, source, volume))
+            return false;
+        if (volume->has_huge_pages)
+            volume->page_bytes =
+                model_huge_page_bytes_of_medium(&pod->fields, source->empty_dir->medium);
     }
-    pod->supplemental_groups = groups;
-    pod->supplemental_groups_count = count;
-    pod->has_strict_groups =
-        strcmp(model_decode_text(decoder, security, "supplementalGroupsPolicy"), "Strict") == 0;
-}
-
-/* Returns one line "IP<tab>name<tab>name" per alias, as the kubelet writes them. */
-static const char *decode_host_aliases(struct model_decoder *decoder, const json_t *spec)
-{
-    buf_auto_t lines = BUF_INIT;
-    const json_t *list = model_decode_list(decoder, spec, "hostAliases");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        size_t names_count = 0;
-        const char *const *names = model_decode_strings(decoder, item, "hostnames", &names_count);
-        buf_append_text(&lines, model_decode_text(decoder, item, "ip"));
-        for (size_t j = 0; j < names_count; j++)
-            buf_printf(&lines, "\t%s", names[j]);
-        buf_append_byte(&lines, '\n');
+    KUBE_FOREACH (claim, claims) {
+        const char *name = claim->metadata->name;
+        if (model_pod_volume(pod, name) == NULL) /* No PVC can have such a name. */
+            volumes[pod->volumes_count++] =
+                (struct model_volume){.name = name,
+                                      .kind = MODEL_VOLUME_CLAIM,
+                                      .claim = model_arena_join(&pod->arena, name, "-*")};
     }
-    return model_arena_text(&decoder->arena, buf_text(&lines), lines.size_bytes);
+    return true;
 }
 
-static void decode_dns(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
+static void resolve_defaults(struct model_pod *pod, const char *service_name)
 {
-    static const char *const names[] = {"ClusterFirst", "Default", "None",
-                                        "ClusterFirstWithHostNet", NULL};
-    const json_t *config = model_decode_object(decoder, spec, "dnsConfig");
-    const json_t *options = model_decode_list(decoder, config, "options");
-    buf_auto_t text = BUF_INIT;
-    int policy = model_decode_choice(decoder, spec, "dnsPolicy", names, MODEL_DNS_CLUSTER);
+    struct kube_pod_spec *spec = &pod->fields;
+    if (spec->service_account_name[0] == '\0')
+        spec->service_account_name = "default";
+    /* A StatefulSet's pods get DNS names under its Service. */
+    if (spec->subdomain[0] == '\0')
+        spec->subdomain = service_name;
     /* As in Kubernetes, ClusterFirst with hostNetwork uses the host's resolver. */
-    if (policy == MODEL_DNS_CLUSTER && pod->host_network)
-        policy = MODEL_DNS_HOST;
-    pod->dns.policy = policy > MODEL_DNS_NONE ? MODEL_DNS_CLUSTER : (enum model_dns_policy)policy;
-    pod->dns.servers.items =
-        model_decode_strings(decoder, config, "nameservers", &pod->dns.servers.count);
-    pod->dns.searches.items =
-        model_decode_strings(decoder, config, "searches", &pod->dns.searches.count);
-    for (size_t i = 0; i < json_array_size(options); i++) {
-        const json_t *option = model_decode_item(decoder, options, i);
-        const char *name = model_decode_text(decoder, option, "name");
-        const char *value = model_decode_text(decoder, option, "value");
-        /* Keep a malformed option out of resolv.conf. The resolver would ignore it at best. */
-        if (model_format_fits(MODEL_FORMAT_LABEL_VALUE, name) &&
-            model_format_fits(MODEL_FORMAT_LABEL_VALUE, value))
-            buf_printf(&text, "%s%s%s%s", text.size_bytes > 0 ? " " : "", name,
-                       value[0] != '\0' ? ":" : "", value);
+    if (spec->dns_policy == KUBE_DNS_POLICY_CLUSTER_FIRST_WITH_HOST_NET)
+        spec->dns_policy = KUBE_DNS_POLICY_CLUSTER_FIRST;
+    else if (spec->dns_policy == KUBE_DNS_POLICY_UNSET ||
+             spec->dns_policy == KUBE_DNS_POLICY_CLUSTER_FIRST)
+        spec->dns_policy =
+            spec->host_network ? KUBE_DNS_POLICY_DEFAULT : KUBE_DNS_POLICY_CLUSTER_FIRST;
+    if (spec->resources->is_set) {
+        json_auto_t *tree = slice_parse(spec->json);
+        pod->size = model_pod_level_size(tree);
     }
-    pod->dns.options = model_arena_text(&decoder->arena, buf_text(&text), text.size_bytes);
 }
 
-static void decode_pull_secrets(struct model_decoder *decoder, const json_t *spec,
-                                struct model_pod *pod)
+static int read_pod(struct bytes text, struct model_pod *pod, struct error *error)
 {
-    const json_t *list = model_decode_list(decoder, spec, "imagePullSecrets");
-    size_t count = json_array_size(list);
-    const char **names = MODEL_ARENA_ARRAY(&decoder->arena, const char *, count);
-    for (size_t i = 0; i < count; i++)
-        names[i] = model_decode_text(decoder, model_decode_item(decoder, list, i), "name");
-    pod->pull_secrets = (struct model_strings){.items = names, .count = count};
-}
-
-static void decode_spec(struct model_decoder *decoder, const json_t *template,
-                        struct model_pod *pod)
-{
-    const json_t *spec = json_object_get(template, "spec");
-    const json_t *security = model_decode_object(decoder, spec, "securityContext");
-    decode_volumes(decoder, spec, pod);
-    decode_groups(decoder, security, pod);
-    pod->fs_group =
-        model_decode_integer(decoder, security, "fsGroup", MODEL_ID_NONE, 0, MODEL_ID_MAX);
-    decode_pull_secrets(decoder, spec, pod);
-    pod->size = model_pod_level_size(spec);
-    pod->sysctls = model_decode_named_values(decoder, security, "sysctls", &pod->sysctls_count);
-    pod->host_pid = model_decode_boolean(decoder, spec, "hostPID", false);
-    pod->host_ipc = model_decode_boolean(decoder, spec, "hostIPC", false);
-    pod->user_namespace = !model_decode_boolean(decoder, spec, "hostUsers", true);
-    pod->share_pids = model_decode_boolean(decoder, spec, "shareProcessNamespace", false);
-    pod->hosts = decode_host_aliases(decoder, spec);
-    pod->host_network = model_decode_boolean(decoder, spec, "hostNetwork", false);
-    decode_dns(decoder, spec, pod);
-    struct model_container_context context = {.pod = template,
-                                              .pod_security = security,
-                                              .volumes = pod->volumes,
-                                              .volumes_count = pod->volumes_count,
-                                              .host_network = pod->host_network};
-    pod->init_containers =
-        decode_containers(decoder, spec, "initContainers", &context, &pod->init_containers_count);
-    pod->containers =
-        decode_containers(decoder, spec, "containers", &context, &pod->containers_count);
-    if (pod->containers_count == 0)
-        model_decode_fail(decoder, "containers");
-    pod->restart_policy = (enum model_restart_policy)model_decode_choice(
-        decoder, spec, "restartPolicy", model_restart_names, MODEL_RESTART_ALWAYS);
-    pod->grace_seconds = (uint32_t)model_decode_integer(
-        decoder, spec, "terminationGracePeriodSeconds", 30, 0, INT32_MAX);
-    pod->active_deadline_seconds =
-        (uint32_t)model_decode_integer(decoder, spec, "activeDeadlineSeconds", 0, 1, INT32_MAX);
-    pod->hostname = model_decode_text(decoder, spec, "hostname");
-    pod->subdomain = model_decode_text(decoder, spec, "subdomain");
-    pod->runtime_class = model_decode_text(decoder, spec, "runtimeClassName");
-    pod->priority_class = model_decode_text(decoder, spec, "priorityClassName");
-    pod->service_account = model_decode_text(decoder, spec, "serviceAccountName");
-    if (pod->service_account[0] == '\0')
-        pod->service_account = "default";
-    pod->no_service_links = !model_decode_boolean(decoder, spec, "enableServiceLinks", true);
-    if (json_object_get(spec, "automountServiceAccountToken") != NULL)
-        pod->token_mount = model_decode_boolean(decoder, spec, "automountServiceAccountToken", true)
-                               ? MODEL_MOUNT_ALWAYS
-                               : MODEL_MOUNT_NEVER;
+    struct kube_pod_owner owner;
+    struct kube_pod_template_spec template;
+    kube_read(&kube_pod_owner_layout, text, &pod->arena, (struct kube_message *)&owner);
+    const struct model_kind_info *kind = model_kind_find_api(owner.api_version, owner.kind);
+    if (kind == NULL || kind->pod_keys == NULL)
+        return error_set(error, ERROR_CORRUPT, "the stored object has no pod template");
+    for (const char *const *key = kind->pod_keys; *key != NULL; key++)
+        text = slice_from_member(text, *key);
+    kube_read(&kube_pod_template_spec_layout, text, &pod->arena, (struct kube_message *)&template);
+    if (kube_check(&template, error) < 0)
+        return -1;
+    pod->namespace_name = owner.metadata->namespace_name;
+    pod->labels = template.metadata->labels;
+    pod->annotations = template.metadata->annotations;
+    pod->fields = *template.spec;
+    resolve_defaults(pod, owner.spec->service_name);
+    const char *invalid = !resolve_volumes(pod, owner.spec->volume_claim_templates) ? "a volume"
+                          : !resolve_containers(pod)                                ? "a container"
+                          : (uint64_t)pod->fields.termination_grace_period_seconds > INT32_MAX
+                              ? "terminationGracePeriodSeconds"
+                              : NULL;
+    return invalid == NULL ? 0
+                           : error_set(error, ERROR_CORRUPT,
+                                       "stored object is corrupt: %s is invalid", invalid);
 }
 
 int model_pod_decode(struct bytes canonical, struct model_pod *ret_pod, struct error *error)
 {
-    struct model_decoder decoder;
-    json_t *root, *template;
-    enum model_kind kind;
-    if (model_decode_begin(canonical, &decoder, &root, &kind, &template, error) != 0)
-        return -1;
-    const json_t *meta = model_decode_object(&decoder, template, "metadata");
-    struct model_pod pod = {
-        .namespace_name = model_decode_text(
-            &decoder, model_decode_object(&decoder, root, "metadata"), "namespace"),
-        .labels = model_decode_pairs(&decoder, meta, "labels"),
-        .annotations = model_decode_pairs(&decoder, meta, "annotations")};
-    model_claim_templates_complete(model_claim_templates(root), json_object_get(template, "spec"));
-    decode_spec(&decoder, template, &pod);
-    /* A StatefulSet's pods get DNS names under its Service. */
-    if (pod.subdomain[0] == '\0')
-        pod.subdomain = model_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");
-    json_decref(root);
-    if (model_decode_end(&decoder, error) != 0)
-        return -1;
-    pod.memory = decoder.arena.chunks;
-    *ret_pod = pod;
-    return 0;
+    *ret_pod = (struct model_pod){0};
+    if (canonical.size_bytes > 0)
+        canonical.data = (uint8_t *)model_arena_text(&ret_pod->arena, (const char *)canonical.data,
+                                                     canonical.size_bytes);
+    if (read_pod(canonical, ret_pod, error) == 0)
+        return 0;
+    model_pod_fini(ret_pod);
+    return -1;
 }
 
 void model_pod_fini(struct model_pod *pod)
 {
-    model_arena_free(pod->memory);
-    *pod = (struct model_pod){.memory = NULL};
+    model_arena_free(pod->arena.chunks);
+    *pod = (struct model_pod){0};
 }

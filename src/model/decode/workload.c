@@ -284,7 +284,10 @@ static void decode_sources(struct model_decoder *decoder, const json_t *pod_spec
             continue;
         if (sources == NULL)
             sources = MODEL_ARENA_ARRAY(&decoder->arena, const char *, json_array_size(list));
-        sources[workload->sources_count++] = model_decode_volume(decoder, volume).source;
+        KUBE_LOCAL_TREE(volume, typed, volume);
+        struct model_volume decoded;
+        if (model_decode_volume(&decoder->arena, typed, &decoded))
+            sources[workload->sources_count++] = decoded.source;
     }
     workload->sources = sources;
 }

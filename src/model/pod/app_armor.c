@@ -14,6 +14,11 @@
 #define APP_ARMOR_FIELD "securityContext.appArmorProfile"
 #define APP_ARMOR_LOCAL "localhost/"
 
+struct model_app_armor {
+    bool is_confined; /* The type is RuntimeDefault or Localhost. */
+    const char *name; /* For Localhost; otherwise "". Borrowed from the pod. */
+};
+
 static struct model_app_armor profile_of_field(const json_t *field)
 {
     return (struct model_app_armor){
@@ -31,16 +36,22 @@ static bool profile_of_annotation(const char *value, struct model_app_armor *ret
     return ret_profile->is_confined || strcmp(value, "unconfined") == 0;
 }
 
-struct model_app_armor model_app_armor_of(const json_t *pod, const json_t *container)
+const struct kube_app_armor_profile *model_app_armor_inherited(struct model_pod *pod,
+                                                               const char *container_name)
 {
     struct model_app_armor annotated;
     buf_auto_t key = BUF_INIT;
-    const json_t *own = field_at(container, APP_ARMOR_FIELD);
-    buf_printf(&key, MODEL_APP_ARMOR_PREFIX "%s", field_text(container, "name"));
-    const json_t *value = json_object_get(field_at(pod, "metadata.annotations"), buf_text(&key));
-    if (own == NULL && profile_of_annotation(json_text(value), &annotated))
-        return annotated;
-    return profile_of_field(own != NULL ? own : field_at(pod, "spec." APP_ARMOR_FIELD));
+    buf_printf(&key, MODEL_APP_ARMOR_PREFIX "%s", container_name);
+    if (!profile_of_annotation(model_pairs_text(&pod->annotations, buf_text(&key)), &annotated))
+        return pod->fields.security_context->app_armor_profile;
+    struct kube_app_armor_profile *profile = model_arena_alloc(&pod->arena, 1, sizeof(*profile));
+    *profile = kube_app_armor_profile_unset;
+    profile->is_set = true;
+    profile->localhost_profile = annotated.name;
+    profile->type = !annotated.is_confined      ? KUBE_PROFILE_TYPE_UNCONFINED
+                    : annotated.name[0] != '\0' ? KUBE_PROFILE_TYPE_LOCALHOST
+                                                : KUBE_PROFILE_TYPE_RUNTIME_DEFAULT;
+    return profile;
 }
 
 /* ---- Validation */

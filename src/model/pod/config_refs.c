@@ -27,22 +27,24 @@ static void note(json_t *names, const char *name)
         model_json_put(names, name, json_null());
 }
 
-static void note_container(json_t *names, const struct model_container *container)
+static void note_container(json_t *names, const struct kube_container *container)
 {
-    for (size_t i = 0; i < container->env_from_count; i++)
-        note(names, container->env_from[i].object);
-    for (size_t i = 0; i < container->env_count; i++)
-        note(names, container->env[i].value.object);
+    KUBE_FOREACH (from, container->env_from) {
+        buf_auto_t object = BUF_INIT;
+        note(names, model_env_from_value(from, &object).object);
+    }
+    KUBE_FOREACH (variable, container->env) {
+        buf_auto_t object = BUF_INIT;
+        note(names, model_env_value(variable, &object).object);
+    }
 }
 
 json_t *model_config_names(const struct model_pod *pod)
 {
     model_json_prepare();
     json_t *names = model_json_require(json_object());
-    for (size_t i = 0; i < pod->init_containers_count; i++)
-        note_container(names, &pod->init_containers[i]);
-    for (size_t i = 0; i < pod->containers_count; i++)
-        note_container(names, &pod->containers[i]);
+    KUBE_FOREACH (container, pod->all_containers)
+        note_container(names, container);
     for (size_t i = 0; i < pod->volumes_count; i++)
         for (size_t j = 0; j < pod->volumes[i].items_count; j++)
             note(names, pod->volumes[i].items[j].value.object);
@@ -156,31 +158,36 @@ static int check_variable(const json_t *configs, const struct model_value *value
                           struct error *error)
 {
     struct bytes bytes;
-    if (value->source != MODEL_VALUE_KEY)
+    if (value->object == NULL)
         return 0;
-    if (!value->optional && require_key(configs, value->object, value->text, false, error) < 0)
+    if (!value->optional && require_key(configs, value->object, value->key, false, error) < 0)
         return -1;
-    if (model_config_key(configs, value->object, value->text, false, &bytes) &&
+    if (model_config_key(configs, value->object, value->key, false, &bytes) &&
         /* Skip oversized values, which `model_process_build` rejects. */
         bytes.size_bytes < POD_ARGUMENT_BYTES_MAX &&
         memchr(bytes.data, 0, bytes.size_bytes) != NULL)
         return error_set(error, ERROR_INVALID,
                          "key \"%s\" of %s contains a NUL byte and cannot be an environment "
                          "variable; mount it as a file",
-                         value->text, value->object);
+                         value->key, value->object);
     return 0;
 }
 
-static int check_container(const struct model_container *container, const json_t *configs,
+static int check_container(const struct kube_container *container, const json_t *configs,
                            struct error *error)
 {
-    for (size_t i = 0; i < container->env_from_count; i++)
-        if (!container->env_from[i].optional &&
-            require_key(configs, container->env_from[i].object, NULL, false, error) < 0)
+    KUBE_FOREACH (from, container->env_from) {
+        buf_auto_t object = BUF_INIT;
+        const struct model_value value = model_env_from_value(from, &object);
+        if (!value.optional && require_key(configs, value.object, NULL, false, error) < 0)
             return -1;
-    for (size_t i = 0; i < container->env_count; i++)
-        if (check_variable(configs, &container->env[i].value, error) < 0)
+    }
+    KUBE_FOREACH (variable, container->env) {
+        buf_auto_t object = BUF_INIT;
+        const struct model_value value = model_env_value(variable, &object);
+        if (check_variable(configs, &value, error) < 0)
             return -1;
+    }
     return 0;
 }
 
@@ -189,8 +196,8 @@ int model_config_check_volume(const struct model_volume *volume, const json_t *c
 {
     for (size_t i = 0; i < volume->items_count; i++) {
         const struct model_volume_item *item = &volume->items[i];
-        if (item->value.source == MODEL_VALUE_KEY && !item->value.optional &&
-            require_key(configs, item->value.object, item->path != NULL ? item->value.text : NULL,
+        if (item->value.object != NULL && !item->value.optional &&
+            require_key(configs, item->value.object, item->path != NULL ? item->value.key : NULL,
                         true, error) < 0)
             return -1;
     }
@@ -199,11 +206,8 @@ int model_config_check_volume(const struct model_volume *volume, const json_t *c
 
 int model_config_check(const struct model_pod *pod, const json_t *configs, struct error *error)
 {
-    for (size_t i = 0; i < pod->init_containers_count; i++)
-        if (check_container(&pod->init_containers[i], configs, error) < 0)
-            return -1;
-    for (size_t i = 0; i < pod->containers_count; i++)
-        if (check_container(&pod->containers[i], configs, error) < 0)
+    KUBE_FOREACH (container, pod->all_containers)
+        if (check_container(container, configs, error) < 0)
             return -1;
     for (size_t i = 0; i < pod->volumes_count; i++)
         if (model_config_check_volume(&pod->volumes[i], configs, error) < 0)
@@ -250,15 +254,12 @@ static int emit_all_files(struct files *files, const struct model_volume_item *i
 /* Returns the runAsUser that all containers share, or MODEL_ID_NONE. */
 static int64_t shared_user(const struct model_pod *pod)
 {
-    const int64_t user =
-        pod->containers_count > 0 ? pod->containers[0].security.run_as_user : MODEL_ID_NONE;
-    for (size_t i = 0; i < pod->containers_count; i++)
-        if (pod->containers[i].security.run_as_user != user)
+    const uint64_t user = pod->all_containers.items[0]->security_context->run_as_user;
+    KUBE_FOREACH (container, pod->all_containers)
+        if (!container->security_context->has_run_as_user ||
+            container->security_context->run_as_user != user)
             return MODEL_ID_NONE;
-    for (size_t i = 0; i < pod->init_containers_count; i++)
-        if (pod->init_containers[i].security.run_as_user != user)
-            return MODEL_ID_NONE;
-    return user;
+    return (int64_t)user;
 }
 
 /* Like the kubelet, keeps a token private if the pod's user or group is known. */
@@ -266,10 +267,10 @@ static struct model_file file_of_item(const struct model_pod *pod,
                                       const struct model_volume_item *item, struct bytes data)
 {
     struct model_file file = {.path = item->path, .mode = item->mode, .data = data};
-    if (item->value.source != MODEL_VALUE_KEY || !is_token(item->value.object))
+    if (item->value.object == NULL || !is_token(item->value.object))
         return file;
     const int64_t user = shared_user(pod);
-    if (user != MODEL_ID_NONE || pod->fs_group != MODEL_ID_NONE)
+    if (user != MODEL_ID_NONE || pod->fields.security_context->has_fs_group)
         file.mode = 0600;
     if (user != MODEL_ID_NONE)
         file.user = (uint32_t)user;

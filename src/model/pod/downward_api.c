@@ -3,12 +3,54 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/ascii.h"
+#include "base/memory_auto.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/huge_pages.h"
+#include "model/units/quantity.h"
 
-static const char *or_empty(const char *text)
+const char *const model_amount_names[] = {"limits.cpu",
+                                          "requests.cpu",
+                                          "limits.memory",
+                                          "requests.memory",
+                                          "limits.ephemeral-storage",
+                                          "requests.ephemeral-storage",
+                                          NULL};
+
+/* ---- Sources */
+
+struct model_value model_downward_value(const struct kube_object_field_selector *field,
+                                        const struct kube_resource_field_selector *amount)
 {
-    return text != NULL ? text : "";
+    return amount->is_set ? (struct model_value){.amount = amount}
+                          : (struct model_value){.field_path = field->field_path};
+}
+
+static struct model_value key_value(const char *plural, const char *name, const char *key,
+                                    bool optional, struct buf *object)
+{
+    buf_printf(object, "%s/%s", plural, name);
+    return (struct model_value){.object = buf_text(object), .key = key, .optional = optional};
+}
+
+struct model_value model_env_value(const struct kube_env_var *variable, struct buf *object)
+{
+    const struct kube_env_var_source *from = variable->value_from;
+    const struct kube_config_map_key_selector *map = from->config_map_key_ref;
+    const struct kube_secret_key_selector *secret = from->secret_key_ref;
+    if (map->is_set)
+        return key_value("configmaps", map->name, map->key, map->optional, object);
+    if (secret->is_set)
+        return key_value("secrets", secret->name, secret->key, secret->optional, object);
+    return model_downward_value(from->field_ref, from->resource_field_ref);
+}
+
+struct model_value model_env_from_value(const struct kube_env_from_source *from, struct buf *object)
+{
+    const struct kube_config_map_env_source *map = from->config_map_ref;
+    const struct kube_secret_env_source *secret = from->secret_ref;
+    return secret->is_set ? key_value("secrets", secret->name, NULL, secret->optional, object)
+                          : key_value("configmaps", map->name, NULL, map->optional, object);
 }
 
 /* ---- Labels and annotations as key="value" lines, quoted like Go's %q */
@@ -39,115 +81,128 @@ static void append_pairs(struct buf *text, const struct model_pairs *pairs)
     }
 }
 
-static const struct model_container *find_container(const struct model_pod *pod, const char *name)
+/* Handles the paths `name` and `name`['key']. Returns false for any other. */
+static bool append_map(struct buf *text, const char *path, const char *name,
+                       const struct model_pairs *pairs)
 {
-    for (size_t i = 0; i < pod->containers_count; i++)
-        if (strcmp(pod->containers[i].name, name) == 0)
-            return &pod->containers[i];
-    for (size_t i = 0; i < pod->init_containers_count; i++)
-        if (strcmp(pod->init_containers[i].name, name) == 0)
-            return &pod->init_containers[i];
-    return NULL;
+    if (!string_has_prefix(path, name))
+        return false;
+    const char *rest = path + strlen(name);
+    const size_t length = strlen(rest);
+    if (length == 0) {
+        append_pairs(text, pairs);
+        return true;
+    }
+    if (length < 4 || !string_has_prefix(rest, "['") || strcmp(rest + length - 2, "']") != 0)
+        return false;
+    MEM_AUTO char *key = mem_strndup(rest + 2, length - 4);
+    buf_append_text(text, model_pairs_text(pairs, key));
+    return true;
 }
 
-static uint64_t huge_bytes_of(const struct model_container_resources *resources,
-                              uint64_t page_bytes)
+/* ---- Values */
+
+/* Returns false if the path is unknown. */
+static bool append_field(struct buf *text, const char *path, const struct model_pod *pod,
+                         const struct model_pod_facts *facts)
 {
-    for (size_t i = 0; i < resources->extended_count; i++)
-        if (page_bytes != 0 && model_huge_page_bytes(resources->extended[i].name) == page_bytes)
-            return resources->extended[i].count * page_bytes;
-    return 0;
+    const char *pod_ip = pod->fields.host_network ? facts->host_ip : facts->pod_ip;
+    const struct model_pair fields[] = {
+        {"metadata.name", facts->pod_name},
+        {"metadata.namespace", pod->namespace_name},
+        {"metadata.uid", facts->pod_uid},
+        {"spec.nodeName", facts->node_name},
+        {"spec.serviceAccountName", pod->fields.service_account_name},
+        {"status.hostIP", facts->host_ip},
+        {"status.hostIPs", facts->host_ip},
+        {"status.podIP", pod_ip},
+        {"status.podIPs", pod_ip},
+    };
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+        if (strcmp(fields[i].key, path) == 0) {
+            buf_append_text(text, fields[i].value != NULL ? fields[i].value : "");
+            return true;
+        }
+    return append_map(text, path, "metadata.labels", &pod->labels) ||
+           append_map(text, path, "metadata.annotations", &pod->annotations);
 }
 
-static uint64_t amount_of(const struct model_value *value, const struct model_pod *pod,
-                          const struct model_container *container,
+static uint64_t amount_of(const char *name, const struct model_pod *pod,
+                          const struct kube_container *container,
                           const struct model_pod_facts *facts)
 {
-    const struct model_container_resources *resources = &container->resources;
+    const struct kube_resource_requirements *resources = container->resources;
     const struct container_size size = model_effective_size(pod, container);
+    /* In the order of `model_amount_names`. */
     const struct {
         uint64_t own, node; /* A missing limit defaults to the node's allocatable amount. */
     } amounts[] = {
-        [MODEL_AMOUNT_CPU_LIMIT] = {size.cpu_limit_milli, facts->cpu_milli},
-        [MODEL_AMOUNT_CPU_REQUEST] = {resources->cpu_request_milli, 0},
-        [MODEL_AMOUNT_MEMORY_LIMIT] = {size.memory_limit_bytes, facts->memory_bytes},
-        [MODEL_AMOUNT_MEMORY_REQUEST] = {resources->memory_request_bytes, 0},
-        [MODEL_AMOUNT_EPHEMERAL_LIMIT] = {resources->ephemeral_limit_bytes, facts->ephemeral_bytes},
-        [MODEL_AMOUNT_EPHEMERAL_REQUEST] = {resources->ephemeral_request_bytes, 0},
-        [MODEL_AMOUNT_HUGE_PAGES] = {huge_bytes_of(resources, value->page_bytes), 0},
+        {size.cpu_limit_milli, facts->cpu_milli},
+        {size.cpu_request_milli, 0},
+        {size.memory_limit_bytes, facts->memory_bytes},
+        {size.memory_request_bytes, 0},
+        {model_limit_of(resources, "ephemeral-storage"), facts->ephemeral_bytes},
+        {model_request_of(resources, "ephemeral-storage"), 0},
     };
-    const enum model_amount_name name = value->amount;
-    return amounts[name].own != 0 ? amounts[name].own : amounts[name].node;
+    for (size_t i = 0; i < sizeof(amounts) / sizeof(amounts[0]); i++)
+        if (strcmp(model_amount_names[i], name) == 0)
+            return amounts[i].own != 0 ? amounts[i].own : amounts[i].node;
+    const uint64_t page_bytes = model_huge_page_bytes_of_amount(name);
+    KUBE_FOREACH (limit, resources->limits)
+        if (model_huge_page_bytes(limit.key) == page_bytes &&
+            model_units_of(resources, limit.key) > 0)
+            return model_units_of(resources, limit.key) * page_bytes;
+    return 0;
+}
+
+/* Returns the divisor, in millicores for CPU, or 0 if it is malformed. */
+static uint64_t divisor_of(const struct kube_resource_field_selector *amount)
+{
+    const bool is_cpu = strstr(amount->resource, ".cpu") != NULL;
+    uint64_t divisor = 0;
+    if (amount->divisor[0] != '\0' &&
+        (is_cpu ? model_quantity_parse_milli
+                : model_quantity_parse_whole)(amount->divisor, &divisor) != MODEL_QUANTITY_OK)
+        return 0;
+    return divisor != 0 ? divisor : is_cpu ? 1000 : 1;
 }
 
 /* Appends the amount divided by the divisor, rounded up as in Kubernetes. */
-static void append_amount(struct buf *text, const struct model_value *value,
-                          const struct model_pod *pod, const struct model_container *container,
+static void append_amount(struct buf *text, const struct kube_resource_field_selector *wanted,
+                          const struct model_pod *pod, const struct kube_container *container,
                           const struct model_pod_facts *facts)
 {
-    if (container == NULL)
-        return; /* Not reached: validation rejects unknown containers. */
-    uint64_t amount = amount_of(value, pod, container, facts);
-    uint64_t rest = amount % value->divisor != 0 ? 1 : 0;
-    buf_printf(text, "%" PRIu64, amount / value->divisor + rest);
+    const uint64_t divisor = divisor_of(wanted);
+    if (wanted->container_name[0] != '\0' &&
+        (container = KUBE_FIND(pod->fields.containers, name, wanted->container_name)) == NULL)
+        container = KUBE_FIND(pod->fields.init_containers, name, wanted->container_name);
+    if (container == NULL || divisor == 0)
+        return; /* Not reached: validation rejects these. */
+    const uint64_t amount = amount_of(wanted->resource, pod, container, facts);
+    buf_printf(text, "%" PRIu64, amount / divisor + (amount % divisor != 0));
 }
 
-static const char *fact(const struct model_value *value, const struct model_pod *pod,
-                        const struct model_pod_facts *facts)
+bool model_value_is_valid(struct model_value value)
 {
-    switch (value->source) {
-    case MODEL_VALUE_TEXT:
-        return value->text;
-    case MODEL_VALUE_POD_NAME:
-        return facts->pod_name;
-    case MODEL_VALUE_POD_NAMESPACE:
-        return pod->namespace_name;
-    case MODEL_VALUE_POD_UID:
-        return facts->pod_uid;
-    case MODEL_VALUE_POD_LABEL:
-        return or_empty(model_pairs_get(&pod->labels, value->text));
-    case MODEL_VALUE_POD_ANNOTATION:
-        return or_empty(model_pairs_get(&pod->annotations, value->text));
-    case MODEL_VALUE_NODE_NAME:
-        return facts->node_name;
-    case MODEL_VALUE_SERVICE_ACCOUNT:
-        return pod->service_account;
-    case MODEL_VALUE_POD_IP:
-        return pod->host_network ? facts->host_ip : facts->pod_ip;
-    case MODEL_VALUE_HOST_IP:
-        return facts->host_ip;
-    case MODEL_VALUE_POD_LABELS:
-    case MODEL_VALUE_POD_ANNOTATIONS:
-    case MODEL_VALUE_KEY:
-    case MODEL_VALUE_AMOUNT:
-        break;
-    }
-    return "";
+    buf_auto_t text = BUF_INIT;
+    if (value.field_path != NULL)
+        return append_field(&text, value.field_path, &(struct model_pod){0},
+                            &(struct model_pod_facts){0});
+    return value.amount == NULL || divisor_of(value.amount) != 0;
 }
 
 bool model_value_append(const struct model_value *value, const struct model_pod *pod,
-                        const struct model_container *own, const struct model_pod_facts *facts,
+                        const struct kube_container *own, const struct model_pod_facts *facts,
                         struct buf *text)
 {
     struct bytes bytes;
-    switch (value->source) {
-    case MODEL_VALUE_KEY:
-        if (!model_config_key(facts->configs, value->object, value->text, own == NULL, &bytes))
-            return false;
+    if (value->field_path != NULL)
+        return append_field(text, value->field_path, pod, facts);
+    if (value->amount != NULL)
+        append_amount(text, value->amount, pod, own, facts);
+    else if (model_config_key(facts->configs, value->object, value->key, own == NULL, &bytes))
         buf_append(text, bytes.data, bytes.size_bytes);
-        return true;
-    case MODEL_VALUE_POD_LABELS:
-        append_pairs(text, &pod->labels);
-        return true;
-    case MODEL_VALUE_POD_ANNOTATIONS:
-        append_pairs(text, &pod->annotations);
-        return true;
-    case MODEL_VALUE_AMOUNT:
-        append_amount(text, value, pod,
-                      value->text[0] != '\0' ? find_container(pod, value->text) : own, facts);
-        return true;
-    default:
-        buf_append_text(text, fact(value, pod, facts));
-        return true;
-    }
+    else
+        return false;
+    return true;
 }

@@ -3,9 +3,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_foreach.h"
-#include "base/json_text.h"
-#include "model/encoding/json_field.h"
 #include "model/units/quantity.h"
 
 #define HUGE_MEDIUM "HugePages"
@@ -35,17 +32,17 @@ bool model_is_huge_medium(const char *medium)
     return strcmp(medium, HUGE_MEDIUM) == 0 || size_after(medium, HUGE_MEDIUM "-") != 0;
 }
 
-uint64_t model_huge_page_bytes_of_medium(const json_t *pod_spec, const char *medium)
+uint64_t model_huge_page_bytes_of_medium(const struct kube_pod_spec *spec, const char *medium)
 {
-    static const char *const lists[] = {"initContainers", "containers"};
+    const struct kube_container_list lists[] = {spec->init_containers, spec->containers};
     const uint64_t named_bytes = size_after(medium, HUGE_MEDIUM "-");
     uint64_t found_bytes = 0;
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
-        JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[i]))
-            JSON_OBJECT_FOREACH (name, limit, field_at(container, "resources.limits")) {
-                const uint64_t bytes = model_huge_page_bytes(name);
+        KUBE_FOREACH (container, lists[i])
+            KUBE_FOREACH (limit, container->resources->limits) {
+                const uint64_t bytes = model_huge_page_bytes(limit.key);
                 if (bytes == 0 || (named_bytes != 0 && bytes != named_bytes) ||
-                    strcmp(json_text(limit), "0") == 0)
+                    strcmp(limit.value, "0") == 0)
                     continue;
                 if (found_bytes != 0 && found_bytes != bytes)
                     return 0;

@@ -102,23 +102,28 @@ static void set(struct builder *builder, const char *name, const char *value, bo
     builder->env[variable->index].value = value;
 }
 
+static json_t *strings_of(const struct builder *builder, const struct kube_env_from_source *from)
+{
+    buf_auto_t object = BUF_INIT;
+    return model_config_strings(builder->facts->configs,
+                                model_env_from_value(from, &object).object);
+}
+
 /* Returns the number of keys that envFrom supplies. */
-static size_t count_env_from(const struct builder *builder, const struct model_container *container)
+static size_t count_env_from(const struct builder *builder, const struct kube_container *container)
 {
     size_t count = 0;
-    for (size_t i = 0; i < container->env_from_count; i++)
-        count += json_object_size(
-            model_config_strings(builder->facts->configs, container->env_from[i].object));
+    KUBE_FOREACH (from, container->env_from)
+        count += json_object_size(strings_of(builder, from));
     return count;
 }
 
 /* Adds the envFrom variables. Skips keys that are not valid variable names, as Kubernetes does. */
-static int build_env_from(struct builder *builder, const struct model_container *container)
+static int build_env_from(struct builder *builder, const struct kube_container *container)
 {
-    for (size_t i = 0; i < container->env_from_count; i++) {
-        const struct model_env_from *from = &container->env_from[i];
-        JSON_OBJECT_FOREACH (key, value,
-                             model_config_strings(builder->facts->configs, from->object)) {
+    for (size_t i = 0; i < container->env_from.count; i++) {
+        const struct kube_env_from_source *from = container->env_from.items[i];
+        JSON_OBJECT_FOREACH (key, value, strings_of(builder, from)) {
             buf_auto_t name = BUF_INIT;
             int result = 0;
             buf_printf(&name, "%s%s", from->prefix, key);
@@ -137,26 +142,27 @@ static int build_env_from(struct builder *builder, const struct model_container 
 
 /* Resolves the value of variable `index`. Leaves `ret_value` unset if an optional key is
  * missing. */
-static int build_value(struct builder *builder, const struct model_container *container,
+static int build_value(struct builder *builder, const struct kube_container *container,
                        size_t index, const char **ret_value)
 {
-    const struct model_env *env = &container->env[index];
+    const struct kube_env_var *env = container->env.items[index];
     size_t name_bytes = strlen(env->name) + 1;
-    buf_auto_t text = BUF_INIT;
-    if (env->value.source == MODEL_VALUE_TEXT) {
-        *ret_value = expand(builder, "env", index, env->value.text, name_bytes);
+    buf_auto_t text = BUF_INIT, object = BUF_INIT;
+    if (!env->value_from->is_set) {
+        *ret_value = expand(builder, "env", index, env->value, name_bytes);
         return *ret_value != NULL ? 0 : -1;
     }
-    bool found = model_value_append(&env->value, builder->pod, container, builder->facts, &text);
-    int result = found || !env->value.optional
-                     ? charge(builder, "env", index, text.size_bytes + name_bytes)
-                     : 0;
-    if (result == 0 && (found || !env->value.optional))
-        *ret_value = keep(builder, buf_text(&text), text.size_bytes);
-    return result;
+    const struct model_value value = model_env_value(env, &object);
+    if (!model_value_append(&value, builder->pod, container, builder->facts, &text) &&
+        value.optional)
+        return 0;
+    if (charge(builder, "env", index, text.size_bytes + name_bytes) < 0)
+        return -1;
+    *ret_value = keep(builder, buf_text(&text), text.size_bytes);
+    return 0;
 }
 
-static int build_env(struct builder *builder, const struct model_container *container,
+static int build_env(struct builder *builder, const struct kube_container *container,
                      const struct model_strings *image_env)
 {
     size_t keys_count = count_env_from(builder, container);
@@ -167,7 +173,7 @@ static int build_env(struct builder *builder, const struct model_container *cont
                          keys_count, ENV_FROM_KEYS_MAX);
     }
     builder->env =
-        arena_alloc(builder->arena, image_env->count + container->env_count + keys_count + 1,
+        arena_alloc(builder->arena, image_env->count + container->env.count + keys_count + 1,
                     sizeof(*builder->env));
     for (size_t i = 0; i < image_env->count; i++) {
         const char *equals = strchr(image_env->items[i], '=');
@@ -177,8 +183,8 @@ static int build_env(struct builder *builder, const struct model_container *cont
     }
     if (build_env_from(builder, container) < 0)
         return -1;
-    for (size_t i = 0; i < container->env_count; i++) {
-        const struct model_env *env = &container->env[i];
+    for (size_t i = 0; i < container->env.count; i++) {
+        const struct kube_env_var *env = container->env.items[i];
         const char *value = NULL;
         if (build_value(builder, container, i, &value) < 0)
             return -1;
@@ -200,7 +206,7 @@ static int append(struct builder *builder, const char *field, const struct model
 }
 
 /* Combines command and args with the image's entrypoint and cmd, as Kubernetes does. */
-static int build_argv(struct builder *builder, const struct model_container *container,
+static int build_argv(struct builder *builder, const struct kube_container *container,
                       const struct model_process_image *image, struct model_process *process)
 {
     bool own_command = container->command.count > 0;
@@ -233,12 +239,12 @@ static int check_program(struct builder *builder, const char *field,
     return error_set(builder->error, ERROR_INVALID, "the command is empty");
 }
 
-static int build_action(struct builder *builder, const char *field,
-                        const struct model_action *action, struct model_strings *ret_command)
+static int build_action(struct builder *builder, const char *field, const struct kube_probe *probe,
+                        struct model_strings *ret_command)
 {
-    const char **argv = arena_alloc(builder->arena, action->command.count + 1, sizeof(*argv));
+    const char **argv = arena_alloc(builder->arena, probe->exec->command.count + 1, sizeof(*argv));
     ret_command->items = argv;
-    if (append(builder, field, &action->command, argv, &ret_command->count) < 0)
+    if (append(builder, field, &probe->exec->command, argv, &ret_command->count) < 0)
         return -1;
     return check_program(builder, field, ret_command);
 }
@@ -252,25 +258,16 @@ static int check_hook(struct builder *builder, const struct model_strings *comma
     return check_program(builder, "lifecycle", command);
 }
 
-static int build_actions(struct builder *builder, const struct model_container *container,
+static int build_actions(struct builder *builder, const struct kube_container *container,
                          struct model_process *process)
 {
-    const struct {
-        const char *field;
-        const struct model_action *action;
-        struct model_strings *ret_command;
-    } actions[] = {
-        {"startupProbe", &container->startup.action, &process->startup},
-        {"readinessProbe", &container->readiness.action, &process->readiness},
-        {"livenessProbe", &container->liveness.action, &process->liveness},
-    };
-    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
-        if (build_action(builder, actions[i].field, actions[i].action, actions[i].ret_command) < 0)
-            return -1;
-    process->post_start = container->post_start.command;
-    process->pre_stop = container->pre_stop.command;
-    return check_hook(builder, &process->post_start) < 0 ? -1
-                                                         : check_hook(builder, &process->pre_stop);
+    if (build_action(builder, "startupProbe", container->startup_probe, &process->startup) < 0 ||
+        build_action(builder, "readinessProbe", container->readiness_probe, &process->readiness) <
+            0 ||
+        build_action(builder, "livenessProbe", container->liveness_probe, &process->liveness) < 0 ||
+        check_hook(builder, &container->lifecycle->post_start->exec->command) < 0)
+        return -1;
+    return check_hook(builder, &container->lifecycle->pre_stop->exec->command);
 }
 
 /* ---- The mounts */
@@ -291,25 +288,23 @@ static const char *lookup_sub_path_variable(const char *name, void *context)
 
 /* Returns true if ConfigMaps and Secrets are not loaded yet and could still define the variable. */
 static bool may_be_defined_later(const struct builder *builder,
-                                 const struct model_container *container, const char *name)
+                                 const struct kube_container *container, const char *name)
 {
     if (builder->facts->configs != NULL)
         return false;
-    for (size_t i = 0; i < container->env_count; i++)
-        if (strcmp(container->env[i].name, name) == 0)
-            return true;
-    return container->env_from_count > 0;
+    return KUBE_FIND(container->env, name, name) != NULL || container->env_from.count > 0;
 }
 
 /* Expands subPathExpr. As in Kubernetes, an undefined variable is an error, because otherwise pods
  * could share a directory by accident. */
-static const char *expand_sub_path(struct builder *builder, const struct model_container *container,
+static const char *expand_sub_path(struct builder *builder, const struct kube_container *container,
                                    size_t index)
 {
     struct sub_path sub_path = {.builder = builder};
     buf_auto_t text = {.limit_bytes = SUB_PATH_BYTES_MAX};
     const char *kept = NULL;
-    model_expand(container->mounts[index].sub_path, lookup_sub_path_variable, &sub_path, &text);
+    model_expand(container->volume_mounts.items[index]->sub_path_expr, lookup_sub_path_variable,
+                 &sub_path, &text);
     *builder->fault = (struct model_process_fault){.field = "volumeMounts", .index = index};
     if (text.overflowed)
         (void)error_set(builder->error, ERROR_LIMIT, "subPathExpr expands to more than %d bytes",
@@ -323,14 +318,15 @@ static const char *expand_sub_path(struct builder *builder, const struct model_c
     return kept;
 }
 
-static int build_sub_paths(struct builder *builder, const struct model_container *container,
+static int build_sub_paths(struct builder *builder, const struct kube_container *container,
                            struct model_process *process)
 {
-    const char **paths = arena_alloc(builder->arena, container->mounts_count + 1, sizeof(*paths));
-    for (size_t i = 0; i < container->mounts_count; i++) {
-        const struct model_mount *mount = &container->mounts[i];
-        paths[i] =
-            mount->sub_path_expands ? expand_sub_path(builder, container, i) : mount->sub_path;
+    const char **paths =
+        arena_alloc(builder->arena, container->volume_mounts.count + 1, sizeof(*paths));
+    for (size_t i = 0; i < container->volume_mounts.count; i++) {
+        const struct kube_volume_mount *mount = container->volume_mounts.items[i];
+        paths[i] = mount->sub_path_expr[0] != '\0' ? expand_sub_path(builder, container, i)
+                                                   : mount->sub_path;
         if (paths[i] == NULL)
             return -1;
     }
@@ -338,7 +334,7 @@ static int build_sub_paths(struct builder *builder, const struct model_container
     return 0;
 }
 
-int model_process_build(const struct model_pod *pod, const struct model_container *container,
+int model_process_build(const struct model_pod *pod, const struct kube_container *container,
                         const struct model_process_image *image,
                         const struct model_pod_facts *facts, struct arena *arena,
                         struct model_process *ret_process, struct model_process_fault *ret_fault,

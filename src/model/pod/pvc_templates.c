@@ -7,6 +7,7 @@
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
+#include "model/kube/kubernetes.h"
 
 const json_t *model_claim_templates(const json_t *object)
 {
@@ -81,17 +82,5 @@ void model_claim_templates_mount_index(const json_t *job, const char *suffix, js
         const json_t *volume = field_find(field_at(pod_spec, "volumes"), "name", name_of(template));
         (void)json_object_set_new(json_object_get(volume, "persistentVolumeClaim"), "claimName",
                                   json_sprintf("%s-%s", name_of(template), suffix));
-    }
-}
-
-void model_claim_templates_complete(const json_t *templates, json_t *pod_spec)
-{
-    JSON_ARRAY_FOREACH (template, templates) {
-        const char *name = name_of(template);
-        json_t *volumes = model_json_ensure(pod_spec, "volumes", json_array);
-        char claim[MODEL_NAME_CHARS_MAX + 1];
-        (void)snprintf(claim, sizeof(claim), "%s-*", name); /* No PVC can have this name. */
-        if (find(volumes, name) == json_array_size(volumes))
-            add(volumes, name, claim);
     }
 }

@@ -18,7 +18,5 @@ bool model_claim_templates_have(const json_t *templates, const char *name);
 void model_claim_templates_mount(const json_t *templates, const char *pod_name, json_t *pod_spec);
 /* The same for a Job, whose volume keeps its `readOnly`. `suffix` is JOB-INDEX. */
 void model_claim_templates_mount_index(const json_t *job, const char *suffix, json_t *pod_spec);
-/* Adds placeholder volumes to a pod template for the PVC templates that it does not list. */
-void model_claim_templates_complete(const json_t *templates, json_t *pod_spec);
 
 #endif

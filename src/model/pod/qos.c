@@ -1,14 +1,55 @@
 /* Computes a pod's QoS class and OOM score from its requests and limits, as Kubernetes does. */
 #include "model/pod/qos.h"
 
+#include <string.h>
+
 #include "admission/resource_amounts.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
 #include "model/decode/pod.h"
+#include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"
+#include "model/units/quantity.h"
+#include "validation/formats.h"
 
 #define SCORE_GUARANTEED  (-997)
 #define SCORE_BEST_EFFORT 1000
+
+static uint64_t amount_in(const struct model_pairs *amounts, const char *name)
+{
+    uint64_t amount = 0;
+    (void)(strcmp(name, "cpu") == 0 ? model_quantity_parse_milli : model_quantity_parse_whole)(
+        model_pairs_text(amounts, name), &amount);
+    return amount;
+}
+
+uint64_t model_limit_of(const struct kube_resource_requirements *resources, const char *name)
+{
+    return amount_in(&resources->limits, name);
+}
+
+uint64_t model_request_of(const struct kube_resource_requirements *resources, const char *name)
+{
+    const bool is_set = model_pairs_get(&resources->requests, name) != NULL;
+    return amount_in(is_set ? &resources->requests : &resources->limits, name);
+}
+
+struct container_size model_size_of(const struct kube_resource_requirements *resources)
+{
+    return (struct container_size){.cpu_request_milli = model_request_of(resources, "cpu"),
+                                   .cpu_limit_milli = model_limit_of(resources, "cpu"),
+                                   .memory_request_bytes = model_request_of(resources, "memory"),
+                                   .memory_limit_bytes = model_limit_of(resources, "memory")};
+}
+
+uint64_t model_units_of(const struct kube_resource_requirements *resources, const char *name)
+{
+    const uint64_t page_bytes = model_huge_page_bytes(name),
+                   limit = model_limit_of(resources, name);
+    return page_bytes != 0                                     ? limit / page_bytes
+           : model_resource_kind(name) == MODEL_RESOURCE_COUNT ? limit
+                                                               : 0;
+}
 
 static bool is_best_effort(struct container_size size)
 {
@@ -48,10 +89,8 @@ static enum model_qos qos_of_pod(struct container_size pod_level, unsigned class
 enum model_qos model_pod_qos(const struct model_pod *pod)
 {
     unsigned classes = 0;
-    for (size_t i = 0; i < pod->init_containers_count; i++)
-        classes = with_class_of(classes, CONTAINER_SIZE_OF(pod->init_containers[i].resources));
-    for (size_t i = 0; i < pod->containers_count; i++)
-        classes = with_class_of(classes, CONTAINER_SIZE_OF(pod->containers[i].resources));
+    KUBE_FOREACH (container, pod->all_containers)
+        classes = with_class_of(classes, model_size_of(container->resources));
     return qos_of_pod(pod->size, classes);
 }
 
@@ -68,24 +107,23 @@ const char *model_qos_class(const json_t *spec)
     return names[qos_of_pod(model_pod_level_size(spec), classes)];
 }
 
-static uint64_t add_request(uint64_t sum, const struct model_container *container, bool is_cpu)
+static uint64_t add_request(uint64_t sum, const struct kube_container *container, bool is_cpu)
 {
-    const struct model_container_resources *resources = &container->resources;
-    const uint64_t amount = is_cpu ? resources->cpu_request_milli : resources->memory_request_bytes;
+    const uint64_t amount = model_request_of(container->resources, is_cpu ? "cpu" : "memory");
     return amount > UINT64_MAX - sum ? UINT64_MAX : sum + amount;
 }
 
 static uint64_t containers_request(const struct model_pod *pod, bool is_cpu)
 {
     uint64_t running = 0, largest = 0;
-    for (size_t i = 0; i < pod->init_containers_count; i++) {
-        const uint64_t amount = add_request(running, &pod->init_containers[i], is_cpu);
+    KUBE_FOREACH (container, pod->fields.init_containers) {
+        const uint64_t amount = add_request(running, container, is_cpu);
         largest = max_u64(amount, largest);
-        if (pod->init_containers[i].sidecar)
+        if (container->restart_policy == KUBE_RESTART_POLICY_ALWAYS)
             running = amount;
     }
-    for (size_t i = 0; i < pod->containers_count; i++)
-        running = add_request(running, &pod->containers[i], is_cpu);
+    KUBE_FOREACH (container, pod->fields.containers)
+        running = add_request(running, container, is_cpu);
     return max_u64(running, largest);
 }
 
@@ -105,15 +143,15 @@ static uint64_t lower_limit(uint64_t a, uint64_t b)
 }
 
 struct container_size model_effective_size(const struct model_pod *pod,
-                                           const struct model_container *container)
+                                           const struct kube_container *container)
 {
-    struct container_size size = CONTAINER_SIZE_OF(container->resources);
+    struct container_size size = model_size_of(container->resources);
     size.cpu_limit_milli = lower_limit(size.cpu_limit_milli, pod->size.cpu_limit_milli);
     size.memory_limit_bytes = lower_limit(size.memory_limit_bytes, pod->size.memory_limit_bytes);
     return size;
 }
 
-int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_container *container,
+int32_t model_oom_score_adj(const struct model_pod *pod, const struct kube_container *container,
                             uint64_t memory_bytes)
 {
     enum model_qos qos = model_pod_qos(pod);
@@ -128,7 +166,7 @@ int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_cont
     /* The containers divide what only the pod requests. */
     const uint64_t shared_bytes =
         (model_pod_memory_request_bytes(pod) - containers_request(pod, false)) /
-        (pod->init_containers_count + pod->containers_count);
+        pod->all_containers.count;
     uint64_t share = add_request(shared_bytes, container, false) / thousandth_bytes;
     if (share >= (uint64_t)(SCORE_BEST_EFFORT - least))
         return least;

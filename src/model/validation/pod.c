@@ -324,10 +324,13 @@ static void check_scheduling(struct model_checker *checker, json_t *object,
 static void check_huge_volumes(struct model_checker *checker, const json_t *spec,
                                const struct model_path *path)
 {
-    const json_t *volumes = json_object_get(spec, "volumes");
-    for (size_t i = 0; i < json_array_size(volumes); i++) {
-        const char *medium = field_text(json_array_get(volumes, i), "emptyDir.medium");
-        if (model_is_huge_medium(medium) && model_huge_page_bytes_of_medium(spec, medium) == 0)
+    bool has_any = false;
+    JSON_ARRAY_FOREACH (volume, json_object_get(spec, "volumes"))
+        has_any |= model_is_huge_medium(field_text(volume, "emptyDir.medium"));
+    KUBE_LOCAL_TREE(pod_spec, typed, has_any ? spec : NULL);
+    for (size_t i = 0; i < typed->volumes.count; i++) {
+        const char *medium = typed->volumes.items[i]->empty_dir->medium;
+        if (model_is_huge_medium(medium) && model_huge_page_bytes_of_medium(typed, medium) == 0)
             model_check_dubious(
                 checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumes"), i), MODEL_REASON_INVALID,
                 "the medium %.*s must match exactly one size of huge pages that the pod requests",

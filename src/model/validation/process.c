@@ -23,22 +23,23 @@ static void report(struct model_checker *checker, const struct model_path *conta
 /* Adds the size of each container's arguments and environment to the checker's total. Stops at the
  * first error. */
 static void check_list(struct model_checker *checker, const struct model_pod *pod,
-                       const struct model_container *containers, size_t count,
-                       const struct model_pod_facts *facts, const struct model_path *path)
+                       struct kube_container_list containers, const struct model_pod_facts *facts,
+                       const struct model_path *path)
 {
     static const struct model_process_image no_image = {.env = {.count = 0}};
-    for (size_t i = 0; i < count && checker->process_bytes <= POD_PROCESSES_BYTES_MAX; i++) {
+    for (size_t i = 0; i < containers.count && checker->process_bytes <= POD_PROCESSES_BYTES_MAX;
+         i++) {
         struct arena arena;
         struct error error = ERROR_INIT;
         struct model_process process;
         struct model_process_fault fault;
         arena_init(&arena, MODEL_PROCESS_ARENA_BYTES);
-        int built = model_process_build(pod, &containers[i], &no_image, facts, &arena, &process,
-                                        &fault, &error);
+        int built = model_process_build(pod, containers.items[i], &no_image, facts, &arena,
+                                        &process, &fault, &error);
         /* An empty program name causes only a warning. The container fails when it starts, as with
          * any missing program. */
         if (built == 0 && process.argv_count > 0 && process.argv[0][0] == '\0' &&
-            containers[i].command.count > 0)
+            containers.items[i]->command.count > 0)
             model_check_warn(
                 checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(MODEL_PATH_INDEX(path, i), "command"), 0),
                 "is empty, so the container cannot start");
@@ -77,9 +78,9 @@ void model_check_processes(struct model_checker *checker, const struct model_obj
         model_check_report(checker, pod_spec, MODEL_REASON_INVALID, "%s", error.message);
         return;
     }
-    check_list(checker, &pod, pod.init_containers, pod.init_containers_count, &facts,
+    check_list(checker, &pod, pod.fields.init_containers, &facts,
                MODEL_PATH_KEY(pod_spec, "initContainers"));
-    check_list(checker, &pod, pod.containers, pod.containers_count, &facts,
+    check_list(checker, &pod, pod.fields.containers, &facts,
                MODEL_PATH_KEY(pod_spec, "containers"));
     if (checker->process_bytes > POD_PROCESSES_BYTES_MAX)
         model_check_report(checker, MODEL_PATH_KEY(pod_spec, "containers"), MODEL_REASON_TOO_LONG,

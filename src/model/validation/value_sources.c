@@ -4,9 +4,9 @@
 
 #include "base/memory_auto.h"
 #include "checker.h"
-#include "decode/value_sources.h"
 #include "encoding/json/json.h"
 #include "formats.h"
+#include "model/pod/downward_api.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 #include "model/validation/suggest.h"

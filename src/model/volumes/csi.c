@@ -7,7 +7,6 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
-#include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "kinds/common.h"
 #include "model/pod/source_volume.h"
@@ -90,14 +89,14 @@ static void check_attributes(struct model_checker *checker, json_t *attributes,
     }
 }
 
-bool model_csi_is_source(const json_t *source)
+bool model_csi_is_source(const char *driver)
 {
-    return strcmp(field_text(source, "driver"), MODEL_SOURCE_DRIVER) == 0;
+    return strcmp(driver, MODEL_SOURCE_DRIVER) == 0;
 }
 
-bool model_csi_is_external(const json_t *source)
+bool model_csi_is_external(const char *driver)
 {
-    return !model_csi_is_source(source);
+    return !model_csi_is_source(driver);
 }
 
 /* Unlike the other references in a pod, this one must have a valid name. */
@@ -113,7 +112,7 @@ static void check_csi_secret(struct model_checker *checker, const json_t *secret
 void model_check_csi_volume_source(struct model_checker *checker, json_t *object,
                                    const struct model_path *path)
 {
-    if (model_csi_is_external(object)) {
+    if (model_csi_is_external(field_text(object, "driver"))) {
         check_csi_secret(checker, json_object_get(object, "nodePublishSecretRef"),
                          MODEL_PATH_KEY(path, "nodePublishSecretRef"));
         return;
@@ -131,29 +130,28 @@ void model_check_csi_volume_source(struct model_checker *checker, json_t *object
 
 /* ---- Decoding */
 
-static const char *dump_to_arena(struct model_decoder *decoder, const json_t *json)
-{
-    size_t size_bytes = 0;
-    MEM_AUTO char *text = model_json_dump(json, &size_bytes);
-    return memcpy(MODEL_ARENA_ARRAY(&decoder->arena, char, size_bytes + 1), text, size_bytes + 1);
-}
-
-void model_decode_csi(struct model_decoder *decoder, const json_t *source,
+void model_decode_csi(struct model_arena *arena, const struct kube_volume *source,
                       struct model_volume *volume)
 {
-    volume->csi = source != NULL ? dump_to_arena(decoder, source) : "{}";
-    volume->read_only = model_decode_boolean(decoder, source, "readOnly", false);
+    (void)arena;
+    volume->csi = source->csi;
+    volume->read_only = source->csi->read_only;
 }
 
-void model_decode_source(struct model_decoder *decoder, const json_t *source,
+void model_decode_source(struct model_arena *arena, const struct kube_volume *source,
                          struct model_volume *volume)
 {
-    json_t *secret = field_at(source, "nodePublishSecretRef.name");
+    const char *secret = source->csi->node_publish_secret_ref->name;
+    size_t size_bytes = 0;
+    model_json_prepare();
     json_auto_t *description = model_json_require(json_object());
-    (void)json_object_update(description, model_decode_object(decoder, source, "volumeAttributes"));
-    if (secret != NULL)
-        model_json_put(description, "secret", json_incref(secret));
-    volume->source = dump_to_arena(decoder, description);
+    KUBE_FOREACH (attribute, source->csi->volume_attributes)
+        (void)json_object_set_new(description, attribute.key, json_string(attribute.value));
+    if (secret[0] != '\0')
+        (void)json_object_set_new(description, "secret", json_string(secret));
+    MEM_AUTO char *text = model_json_dump(description, &size_bytes);
+    volume->csi = source->csi;
+    volume->source = model_arena_text(arena, text, size_bytes);
     volume->read_only = true;
 }
 

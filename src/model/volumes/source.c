@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "decode/decoder.h"
 #include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/pod/downward_api.h"
 #include "validation/checker.h"
 
 #define SERVER_CHARS_MAX 253
@@ -24,7 +26,7 @@ static const struct model_volume_type *next_type(const json_t *object,
 {
     while (type->name != NULL &&
            (json_object_get(object, type->name) == NULL ||
-            (type->selects != NULL && !type->selects(json_object_get(object, type->name)))))
+            (type->selects != NULL && !type->selects(field_text(object, "csi.driver")))))
         type++;
     return type->name != NULL ? type : NULL;
 }
@@ -54,24 +56,29 @@ void model_check_volume(struct model_checker *checker, json_t *object,
                            "has more than one source: %s and %s", type->name, next->name);
 }
 
-struct model_volume model_decode_volume(struct model_decoder *decoder, const json_t *json)
+bool model_decode_volume(struct model_arena *arena, const struct kube_volume *source,
+                         struct model_volume *ret_volume)
 {
-    struct model_volume volume = {.name = model_decode_text(decoder, json, "name"),
-                                  .type = model_volume_type_of(json),
-                                  .host_path = "",
-                                  .claim = "",
-                                  .server = "",
-                                  .path = "",
-                                  .image = "",
-                                  .source = "",
-                                  .csi = ""};
-    if (volume.type == NULL) {
-        model_decode_fail(decoder, "volumes");
-        return volume;
-    }
-    volume.kind = volume.type->kind;
-    volume.type->decode(decoder, model_decode_object(decoder, json, volume.type->name), &volume);
-    return volume;
+    const struct model_volume_type *type = model_volume_types;
+    while (type->name != NULL && (slice_member(source->json, type->name).size_bytes == 0 ||
+                                  (type->selects != NULL && !type->selects(source->csi->driver))))
+        type++;
+    if (type->name == NULL)
+        return false;
+    *ret_volume = (struct model_volume){.name = source->name,
+                                        .type = type,
+                                        .kind = type->kind,
+                                        .host_path = "",
+                                        .claim = "",
+                                        .server = "",
+                                        .path = "",
+                                        .image = "",
+                                        .source = ""};
+    type->decode(arena, source, ret_volume);
+    for (size_t i = 0; i < ret_volume->items_count; i++)
+        if (!model_value_is_valid(ret_volume->items[i].value))
+            return false;
+    return true;
 }
 
 /* ---- Remote volumes */
@@ -112,13 +119,14 @@ void model_check_mount_options(struct model_checker *checker, const struct model
 json_t *model_volume_describe_remote(const struct model_volume_type *type, const json_t *spec,
                                      struct error *error)
 {
-    struct model_decoder decoder = {.invalid_field = ""};
+    KUBE_LOCAL_TREE(volume, source, spec);
+    struct model_arena arena = {0};
     struct model_volume volume = {.type = type};
     const json_t *list = json_object_get(spec, "mountOptions");
     const char *problem = NULL;
     buf_auto_t options = BUF_INIT;
     json_t *json = NULL;
-    type->decode(&decoder, json_object_get(spec, type->name), &volume);
+    type->decode(&arena, source, &volume);
     buf_append_text(&options, volume.read_only ? "ro" : "rw");
     for (size_t i = 0; i < json_array_size(list) && problem == NULL; i++) {
         const char *option = json_text(json_array_get(list, i));
@@ -130,6 +138,6 @@ json_t *model_volume_describe_remote(const struct model_volume_type *type, const
     if (problem == NULL)
         json = json_pack("{s:s, s:s, s:s, s:s}", "type", type->name, "server", volume.server,
                          "path", volume.path, "options", buf_text(&options));
-    model_arena_free(decoder.arena.chunks);
+    model_arena_free(arena.chunks);
     return json;
 }

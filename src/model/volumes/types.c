@@ -2,11 +2,10 @@
  * row in the table at the end. */
 #include <string.h>
 
-#include "decode/container.h"
 #include "decode/value_sources.h"
 #include "encoding/json/json.h"
-#include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
+#include "model/units/quantity.h"
 #include "source.h"
 #include "validation/checker.h"
 #include "validation/formats.h"
@@ -24,22 +23,18 @@ void model_check_empty_dir_volume_source(struct model_checker *checker, json_t *
                             MODEL_SHOWN_CHARS_MAX, medium);
 }
 
-static void decode_empty_dir(struct model_decoder *decoder, const json_t *source,
+static void decode_empty_dir(struct model_arena *arena, const struct kube_volume *source,
                              struct model_volume *volume)
 {
-    const char *medium = model_decode_text(decoder, source, "medium");
+    (void)arena;
+    const char *medium = source->empty_dir->medium;
     volume->memory = strcmp(medium, "Memory") == 0;
     volume->has_huge_pages = model_is_huge_medium(medium);
     volume->has_unknown_medium = medium[0] != '\0' && !volume->memory && !volume->has_huge_pages;
-    volume->size_limit_bytes = model_decode_whole(decoder, source, "sizeLimit");
+    (void)model_quantity_parse_whole(source->empty_dir->size_limit, &volume->size_limit_bytes);
 }
 
 /* ---- hostPath */
-
-/* In the order of `enum model_host_path_type`. The first stands for a missing field. */
-static const char *const host_path_types[] = {
-    "",           "DirectoryOrCreate", "Directory", "FileOrCreate", "File", "Socket",
-    "CharDevice", "BlockDevice",       NULL};
 
 void model_check_pod_host_path(struct model_checker *checker, json_t *object,
                                const struct model_path *path)
@@ -51,21 +46,22 @@ void model_check_pod_host_path(struct model_checker *checker, json_t *object,
                            "must not contain '..'");
 }
 
-static void decode_host_path(struct model_decoder *decoder, const json_t *source,
+static void decode_host_path(struct model_arena *arena, const struct kube_volume *source,
                              struct model_volume *volume)
 {
-    volume->host_path = model_decode_text(decoder, source, "path");
-    volume->host_path_type =
-        (enum model_host_path_type)model_decode_choice(decoder, source, "type", host_path_types, 0);
+    (void)arena;
+    volume->host_path = source->host_path->path;
+    volume->host_path_type = source->host_path->type;
 }
 
 /* ---- persistentVolumeClaim */
 
-static void decode_claim(struct model_decoder *decoder, const json_t *source,
+static void decode_claim(struct model_arena *arena, const struct kube_volume *source,
                          struct model_volume *volume)
 {
-    volume->claim = model_decode_text(decoder, source, "claimName");
-    volume->read_only = model_decode_boolean(decoder, source, "readOnly", false);
+    (void)arena;
+    volume->claim = source->persistent_volume_claim->claim_name;
+    volume->read_only = source->persistent_volume_claim->read_only;
 }
 
 /* ---- ephemeral */
@@ -83,21 +79,25 @@ void model_check_persistent_volume_claim_template(struct model_checker *checker,
                                "claim, or copy the data in an init container");
 }
 
-static void decode_ephemeral(struct model_decoder *decoder, const json_t *source,
+static void decode_ephemeral(struct model_arena *arena, const struct kube_volume *source,
                              struct model_volume *volume)
 {
-    const json_t *requests = field_at(source, "volumeClaimTemplate.spec.resources.requests");
-    volume->size_limit_bytes = model_decode_whole(decoder, requests, "storage");
+    (void)arena;
+    const struct kube_persistent_volume_claim_spec *claim =
+        source->ephemeral->volume_claim_template->spec;
+    (void)model_quantity_parse_whole(model_pairs_text(&claim->resources->requests, "storage"),
+                                     &volume->size_limit_bytes);
 }
 
 /* ---- nfs */
 
-static void decode_nfs(struct model_decoder *decoder, const json_t *source,
+static void decode_nfs(struct model_arena *arena, const struct kube_volume *source,
                        struct model_volume *volume)
 {
-    volume->server = model_decode_text(decoder, source, "server");
-    volume->path = model_decode_text(decoder, source, "path");
-    volume->read_only = model_decode_boolean(decoder, source, "readOnly", false);
+    (void)arena;
+    volume->server = source->nfs->server;
+    volume->path = source->nfs->path;
+    volume->read_only = source->nfs->read_only;
 }
 
 /* ---- image */
@@ -114,11 +114,12 @@ void model_check_image_volume_source(struct model_checker *checker, json_t *obje
             json_string(model_image_has_mutable_tag(reference) ? "Always" : "IfNotPresent"));
 }
 
-static void decode_image(struct model_decoder *decoder, const json_t *source,
+static void decode_image(struct model_arena *arena, const struct kube_volume *source,
                          struct model_volume *volume)
 {
-    volume->image = model_decode_text(decoder, source, "reference");
-    volume->pull_policy = model_decode_pull_policy(decoder, source, "pullPolicy");
+    (void)arena;
+    volume->image = source->image->reference;
+    volume->pull_policy = source->image->pull_policy;
     volume->read_only = true;
 }
 
@@ -131,7 +132,7 @@ const struct model_volume_type model_volume_types[] = {
     {"configMap", MODEL_VOLUME_FILES, .decode = model_decode_files, .is_reproducible = true},
     {"secret", MODEL_VOLUME_FILES, .decode = model_decode_files, .is_reproducible = true},
     {"downwardAPI", MODEL_VOLUME_FILES, .decode = model_decode_files, .is_reproducible = true},
-    {"projected", MODEL_VOLUME_FILES, .decode = model_decode_projected, .is_reproducible = true},
+    {"projected", MODEL_VOLUME_FILES, .decode = model_decode_files, .is_reproducible = true},
     {"persistentVolumeClaim", MODEL_VOLUME_CLAIM, .decode = decode_claim, .can_be_seeded = true},
     {"nfs", MODEL_VOLUME_REMOTE, .decode = decode_nfs, .is_reproducible = true, .title = "NFS",
      .option_problem = model_nfs_option_problem},

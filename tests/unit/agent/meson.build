@@ -3,6 +3,9 @@ agent_test_deps = [agent_dep, model_dep, runtime_dep, image_dep, check_dep]
 
 test('agent/accepted', executable('test_agent_accepted', 'test_accepted.c', 'generate.c', runtime_codecs[0],
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'property', timeout: 120)
+test('agent/podspec', executable('test_agent_podspec', 'test_podspec.c',
+  c_args: [gnu_source, '-DMANIFESTS="@0@"'.format(meson.current_source_dir() / '../model/manifests')],
+  include_directories: agent_test_inc, dependencies: [agent_test_deps, os_dep]), suite: 'unit', timeout: 60)
 test('agent/gauges', executable('test_agent_gauges', 'test_gauges.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/json_pool', executable('test_agent_json_pool', 'test_json_pool.c',

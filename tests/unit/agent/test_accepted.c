@@ -67,7 +67,7 @@ static void check_runs(const struct model_object *object, bool may_fail)
                                                          .size_bytes = object->size_bytes},
                                           &error);
     ck_assert_msg(podspec != NULL, "%s\n%.3000s", error.message, object->canonical);
-    size_t count = podspec->spec.init_containers_count + podspec->spec.containers_count;
+    size_t count = podspec->spec.all_containers.count;
     while (podspec->images_count < count)
         podspec->images[podspec->images_count++] = make_image();
     podspec->claims = json_object();

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../format/dns/name_text.h"
+#include "base/bytes.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
 #include "ingress_proxy/request_counts.h"
@@ -16,31 +17,34 @@
 
 /* ---- resolv.conf */
 
-static const char *const servers[] = {"10.0.0.53"}, *const searches[] = {"corp.example"};
+#define SERVERS "\"nameservers\":[\"10.0.0.53\"]"
+#define NDOTS   "{\"name\":\"ndots\",\"value\":\"2\"}"
 static const struct {
-    struct model_dns dns;
+    enum kube_dns_policy policy;
+    const char *config;
     const char *text;
 } resolvers[] = {
-    {{.policy = MODEL_DNS_CLUSTER, .options = ""},
+    {KUBE_DNS_POLICY_CLUSTER_FIRST, "",
      "search shop.svc.cluster.local svc.cluster.local cluster.local\n"
      "nameserver 10.128.0.1\noptions ndots:5\n"},
-    {{.policy = MODEL_DNS_CLUSTER,
-      .options = "ndots:2 edns0",
-      .servers = {servers, 1},
-      .searches = {searches, 1}},
+    {KUBE_DNS_POLICY_CLUSTER_FIRST,
+     "{" SERVERS ",\"searches\":[\"corp.example\"],\"options\":[" NDOTS ",{\"name\":\"edns0\"}]}",
      "search shop.svc.cluster.local svc.cluster.local cluster.local corp.example\n"
      "nameserver 10.128.0.1\nnameserver 10.0.0.53\noptions ndots:5\noptions ndots:2 edns0\n"},
-    {{.policy = MODEL_DNS_NONE, .options = "", .servers = {servers, 1}},
-     "\nnameserver 10.0.0.53\n"},
-    {{.policy = MODEL_DNS_HOST, .options = ""}, NULL},
-    {{.policy = MODEL_DNS_HOST, .options = "ndots:2"}, "\noptions ndots:2\n"},
+    {KUBE_DNS_POLICY_NONE, "{" SERVERS "}", "\nnameserver 10.0.0.53\n"},
+    {KUBE_DNS_POLICY_DEFAULT, "", NULL},
+    {KUBE_DNS_POLICY_DEFAULT, "{\"options\":[" NDOTS "]}", "\noptions ndots:2\n"},
 };
 
 START_TEST(writes_resolv_conf)
 {
     struct arena arena;
     arena_init(&arena, 4096);
-    const char *text = resolv_conf_build(&resolvers[_i].dns, "shop", "10.128.0.1", &arena);
+    KUBE_LOCAL(pod_dns_config, config, bytes_of_string(resolvers[_i].config));
+    const struct model_pod pod = {
+        .namespace_name = "shop",
+        .fields = {.dns_policy = resolvers[_i].policy, .dns_config = config}};
+    const char *text = resolv_conf_build(&pod, "10.128.0.1", &arena);
     if (resolvers[_i].text == NULL)
         ck_assert_ptr_null(text);
     else

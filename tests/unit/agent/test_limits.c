@@ -72,7 +72,7 @@ static void check_too_large(struct podspec *podspec, int env_count, const char *
                                         .node_name = "node",
                                         .host_ip = "192.0.2.1",
                                         .pods_memory_bytes = 1 << 30};
-    while (podspec->images_count < podspec->spec.containers_count) {
+    while (podspec->images_count < podspec->spec.fields.containers.count) {
         struct image *image = podspec->images[podspec->images_count++] = MEM_NEW(struct image);
         image->config = (struct image_config){
             .working_dir = mem_strdup(""), .user = mem_strdup(""), .stop_signal = mem_strdup("")};

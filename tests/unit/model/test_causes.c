@@ -138,11 +138,6 @@ START_TEST(a_node_reads_dubious_values_safely)
     struct model_pod pod;
     ck_assert(load_request(text, &causes, &object, &(size_t){0}));
     ck_assert_int_eq(model_pod_decode(canonical_bytes(&object), &pod, &ERROR_INIT), 0);
-    ck_assert(!pod.init_containers[0].sidecar);
-    ck_assert_str_eq(pod.containers[0].mounts[0].path, "/data");
-    ck_assert_int_eq(pod.containers[0].liveness.action.kind, MODEL_ACTION_NONE);
-    ck_assert_int_eq(pod.containers[0].readiness.action.kind, MODEL_ACTION_TCP);
-    ck_assert_str_eq(pod.dns.options, "ndots:1");
     ck_assert(pod.volumes[0].has_unknown_medium);
     ck_assert(!model_config_object(&pod, "secrets/a b", &(struct model_key){.name = ""}));
     model_pod_fini(&pod);

@@ -169,17 +169,23 @@ START_TEST(a_token_has_the_mode_that_the_kubelet_gives_it)
 {
     static const char name[] = MODEL_CONFIG_TOKENS "600/";
     const struct model_volume_item items[] = {
-        {"token", 0644, {.source = MODEL_VALUE_KEY, .text = "token", .object = name}},
-        {"level", 0644, {.source = MODEL_VALUE_KEY, .text = "level", .object = "configmaps/a"}}};
+        {"token", 0644, {.key = "token", .object = name}},
+        {"level", 0644, {.key = "level", .object = "configmaps/a"}}};
     const struct model_volume volume = {
         .kind = MODEL_VOLUME_FILES, .items = items, .items_count = 2};
-    const struct model_container init = {.security.run_as_user = token_modes[_i].init_user};
-    const struct model_container container = {.security.run_as_user = token_modes[_i].user};
-    const struct model_pod owner = {.init_containers = &init,
-                                    .init_containers_count = 1,
-                                    .containers = &container,
-                                    .containers_count = 1,
-                                    .fs_group = token_modes[_i].group};
+    const int64_t users[] = {token_modes[_i].init_user, token_modes[_i].user};
+    struct kube_security_context contexts[2];
+    for (size_t i = 0; i < 2; i++)
+        contexts[i] =
+            (struct kube_security_context){.has_run_as_user = users[i] != MODEL_ID_NONE,
+                                           .run_as_user = users[i] > 0 ? (uint64_t)users[i] : 0};
+    struct kube_container init = {.security_context = &contexts[0]},
+                          container = {.security_context = &contexts[1]};
+    const struct kube_pod_security_context shared = {.has_fs_group =
+                                                         token_modes[_i].group != MODEL_ID_NONE};
+    const struct model_pod owner = {
+        .all_containers = {(struct kube_container *[]){&init, &container}, 2},
+        .fields.security_context = &shared};
     json_auto_t *configs = configs_of(A, NULL);
     buf_auto_t text = BUF_INIT;
     model_config_put_text(configs, name, "token", "x");
@@ -206,9 +212,7 @@ START_TEST(files_share_one_size_limit)
     const struct model_pod_facts facts = {.configs = configs};
     for (size_t i = 0; i < ITEMS; i++)
         items[i] = (struct model_volume_item){
-            .path = "p",
-            .mode = 0644,
-            .value = {.source = MODEL_VALUE_KEY, .text = "k", .object = "configmaps/a"}};
+            .path = "p", .mode = 0644, .value = {.key = "k", .object = "configmaps/a"}};
     ck_assert_int_eq(model_config_each_file(&volume, &pod, &facts, note, &text, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     buf_fini(&text);
@@ -236,8 +240,8 @@ START_TEST(variables)
     const struct model_process_image image = {.env = {.count = 0}};
     const struct model_pod_facts facts = {.pod_name = "p", .configs = configs};
     arena_init(&arena, MODEL_PROCESS_ARENA_BYTES);
-    ck_assert_int_eq(model_process_build(&pod, &pod.containers[0], &image, &facts, &arena, &process,
-                                         &fault, &error),
+    ck_assert_int_eq(model_process_build(&pod, pod.fields.containers.items[0], &image, &facts,
+                                         &arena, &process, &fault, &error),
                      0);
     ck_assert_str_eq(value_of(&process, "LEVEL"), "debug");
     ck_assert_str_eq(value_of(&process, "P_level"), "debug");

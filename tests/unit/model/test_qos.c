@@ -1,68 +1,66 @@
 /* Tests QoS classes and OOM score adjustments. */
 #include <check.h>
 
+#include "base/bytes.h"
 #include "model/decode/pod.h"
 
 #define GI ((uint64_t)1 << 30)
 
+#define CONTAINER(resources, more) "{'name':'a','image':'a','resources':{" resources "}" more "}"
+#define MEMORY(amount)             CONTAINER("'requests':{'memory':'" amount "'}", "")
+#define SIDECAR(amount)            CONTAINER("'requests':{'memory':'" amount "'}", ",'restartPolicy':'Always'")
+#define EMPTY                      CONTAINER("", "")
+#define FIXED                      CONTAINER("'limits':{'cpu':'1m','memory':'1Gi'}", "")
+
+static struct model_pod pod_of(const char *containers, const char *init)
+{
+    struct model_pod pod;
+    buf_auto_t text = BUF_INIT;
+    buf_printf(&text,
+               "{'apiVersion':'v1','kind':'Pod','spec':{'containers':[%s],'initContainers':[%s]}}",
+               containers, init);
+    for (size_t i = 0; i < text.size_bytes; i++)
+        text.data[i] = text.data[i] == '\'' ? '"' : text.data[i];
+    ck_assert_int_eq(model_pod_decode(bytes_of_buf(&text), &pod, &ERROR_INIT), 0);
+    return pod;
+}
+
 static const struct {
-    struct model_container_resources resources[2];
+    const char *container, *init;
     enum model_qos qos;
-    int32_t score; /* Score of the first container on a node with 10 GiB. */
+    int32_t score; /* Score of the container on a node with 10 GiB. */
 } rows[] = {
-    {{{0}, {0}}, MODEL_QOS_BEST_EFFORT, 1000},
-    {{{.cpu_request_milli = 100}, {0}}, MODEL_QOS_BURSTABLE, 999},
-    {{{.memory_request_bytes = 5 * GI}, {0}}, MODEL_QOS_BURSTABLE, 501},
-    {{{.memory_request_bytes = 10 * GI}, {0}}, MODEL_QOS_BURSTABLE, 3},
-    {{{.memory_request_bytes = GI, .memory_limit_bytes = GI}, {0}}, MODEL_QOS_BURSTABLE, 901},
-    {{{.cpu_request_milli = 1,
-       .cpu_limit_milli = 1,
-       .memory_request_bytes = GI,
-       .memory_limit_bytes = GI},
-      {.cpu_request_milli = 1,
-       .cpu_limit_milli = 1,
-       .memory_request_bytes = GI,
-       .memory_limit_bytes = GI}},
-     MODEL_QOS_GUARANTEED,
-     -997},
-    {{{.cpu_request_milli = 1,
-       .cpu_limit_milli = 1,
-       .memory_request_bytes = GI,
-       .memory_limit_bytes = GI},
-      {0}},
-     MODEL_QOS_BURSTABLE,
-     901},
+    {EMPTY, EMPTY, MODEL_QOS_BEST_EFFORT, 1000},
+    {CONTAINER("'requests':{'cpu':'100m'}", ""), EMPTY, MODEL_QOS_BURSTABLE, 999},
+    {MEMORY("5Gi"), EMPTY, MODEL_QOS_BURSTABLE, 501},
+    {MEMORY("10Gi"), EMPTY, MODEL_QOS_BURSTABLE, 3},
+    {CONTAINER("'limits':{'memory':'1Gi'}", ""), EMPTY, MODEL_QOS_BURSTABLE, 901},
+    {FIXED, FIXED, MODEL_QOS_GUARANTEED, -997},
+    {FIXED, EMPTY, MODEL_QOS_BURSTABLE, 901},
 };
 
 START_TEST(follows_requests_and_limits)
 {
-    const struct model_container init = {.resources = rows[_i].resources[1]};
-    const struct model_container main_container = {.resources = rows[_i].resources[0]};
-    const struct model_pod pod = {.init_containers = &init,
-                                  .init_containers_count = 1,
-                                  .containers = &main_container,
-                                  .containers_count = 1};
+    struct model_pod pod = pod_of(rows[_i].container, rows[_i].init);
     ck_assert_int_eq(model_pod_qos(&pod), rows[_i].qos);
-    ck_assert_int_eq(model_oom_score_adj(&pod, &main_container, 10 * GI), rows[_i].score);
+    ck_assert_int_eq(model_oom_score_adj(&pod, pod.fields.containers.items[0], 10 * GI),
+                     rows[_i].score);
+    model_pod_fini(&pod);
 }
 END_TEST
 
+static void check_request(const char *containers, const char *init, uint64_t expected_bytes)
+{
+    struct model_pod pod = pod_of(containers, init);
+    ck_assert_uint_eq(model_pod_memory_request_bytes(&pod), expected_bytes);
+    model_pod_fini(&pod);
+}
+
 START_TEST(a_pod_requests_its_largest_phase)
 {
-    struct model_container init[] = {{.resources.memory_request_bytes = 1, .sidecar = true},
-                                     {.resources.memory_request_bytes = 20},
-                                     {.resources.memory_request_bytes = 2, .sidecar = true}};
-    struct model_container containers[] = {{.resources.memory_request_bytes = 4},
-                                           {.resources.memory_request_bytes = 8}};
-    const struct model_pod pod = {.init_containers = init,
-                                  .init_containers_count = 3,
-                                  .containers = containers,
-                                  .containers_count = 2};
-    ck_assert_uint_eq(model_pod_memory_request_bytes(&pod), 21);
-    init[1].resources.memory_request_bytes = 10;
-    ck_assert_uint_eq(model_pod_memory_request_bytes(&pod), 15);
-    containers[0].resources.memory_request_bytes = UINT64_MAX;
-    ck_assert_uint_eq(model_pod_memory_request_bytes(&pod), UINT64_MAX);
+    check_request(MEMORY("4") "," MEMORY("8"), SIDECAR("1") "," MEMORY("20") "," SIDECAR("2"), 21);
+    check_request(MEMORY("4") "," MEMORY("8"), SIDECAR("1") "," MEMORY("10") "," SIDECAR("2"), 15);
+    check_request(MEMORY("7Ei") "," MEMORY("7Ei"), SIDECAR("7Ei"), UINT64_MAX);
 }
 END_TEST
 

@@ -19,10 +19,22 @@ struct model_pod_facts {
     const json_t *configs; /* See model/pod/config_refs.h. If NULL, lookups find nothing. */
 };
 
+/* Names that resourceFieldRef can select, apart from huge pages. NULL-terminated. */
+extern const char *const model_amount_names[];
+
+struct model_value model_downward_value(const struct kube_object_field_selector *field,
+                                        const struct kube_resource_field_selector *amount);
+/* Returns the source of a variable with valueFrom. It may point into `object`, an empty buffer. */
+struct model_value model_env_value(const struct kube_env_var *variable, struct buf *object);
+/* Likewise for an entry of envFrom, which has no key. */
+struct model_value model_env_from_value(const struct kube_env_from_source *from,
+                                        struct buf *object);
+bool model_value_is_valid(struct model_value value);
+
 /* Appends the resolved value. `own` is the container that uses it, or NULL for files. Returns false
  * and appends nothing if the key is missing. */
 bool model_value_append(const struct model_value *value, const struct model_pod *pod,
-                        const struct model_container *own, const struct model_pod_facts *facts,
+                        const struct kube_container *own, const struct model_pod_facts *facts,
                         struct buf *text);
 
 #endif

@@ -4,9 +4,7 @@
 #ifndef SHOAL_MODEL_POD_HUGE_PAGES_H
 #define SHOAL_MODEL_POD_HUGE_PAGES_H
 
-#include <jansson.h>
-
-#include "base/buf.h"
+#include "model/kube/kubernetes.h"
 
 #define MODEL_HUGE_PAGES_PREFIX "hugepages-"
 
@@ -17,7 +15,7 @@ uint64_t model_huge_page_bytes_of_amount(const char *amount);
 bool model_is_huge_medium(const char *medium);
 /* Returns the page size of an emptyDir with such a medium. Returns 0 if the pod does not request
  * that size, or if the medium names none and the pod does not request exactly one. */
-uint64_t model_huge_page_bytes_of_medium(const json_t *pod_spec, const char *medium);
+uint64_t model_huge_page_bytes_of_medium(const struct kube_pod_spec *spec, const char *medium);
 /* Converts a count of an extended resource to the amount that objects show. Saturates. */
 uint64_t model_extended_amount(const char *resource, uint64_t count);
 

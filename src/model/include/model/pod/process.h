@@ -24,8 +24,8 @@ struct model_process {
     size_t env_count;
     const char *const *argv;
     size_t argv_count; /* 0 if neither the pod nor the image sets a command. */
-    /* Exec commands of probes and hooks, with $(NAME) expanded. Empty if unset. */
-    struct model_strings startup, readiness, liveness, post_start, pre_stop;
+    /* Exec commands of probes, with $(NAME) expanded. Empty if unset. */
+    struct model_strings startup, readiness, liveness;
     /* The `sub_path` of each mount, with $(NAME) expanded. */
     const char *const *sub_paths;
     size_t size_bytes; /* Size of the strings that the pod adds to those of the image. */
@@ -41,7 +41,7 @@ struct model_process_fault {
  * POD_ARGUMENT_BYTES_MAX or the total exceeds POD_PROCESS_BYTES_MAX. Fails with ERROR_INVALID if a
  * probe or hook has no command or a subpath uses an undefined variable. The result lives as long as
  * `arena` and the arguments. O(n log n). */
-int model_process_build(const struct model_pod *pod, const struct model_container *container,
+int model_process_build(const struct model_pod *pod, const struct kube_container *container,
                         const struct model_process_image *image,
                         const struct model_pod_facts *facts, struct arena *arena,
                         struct model_process *ret_process, struct model_process_fault *ret_fault,

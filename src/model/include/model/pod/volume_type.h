@@ -7,15 +7,14 @@
 
 #include "model/decode/pod.h"
 
-struct model_decoder;
-
 struct model_volume_type {
     const char *name; /* The field of a Volume or a PersistentVolume that selects the type. */
     enum model_volume_kind kind;
-    /* Optional, for types that share a field. Returns true if `source` is of this type. */
-    bool (*selects)(const json_t *source);
-    /* Sets the members of `volume` that belong to `kind`. `source` is the field's value. */
-    void (*decode)(struct model_decoder *decoder, const json_t *source,
+    /* Optional, for types that share a field. Returns true if a volume with this driver is of this
+     * type. */
+    bool (*selects)(const char *driver);
+    /* Sets the members of `volume` that belong to `kind`. */
+    void (*decode)(struct model_arena *arena, const struct kube_volume *source,
                    struct model_volume *volume);
     /* Every node provides the same contents, so rebalancing may move the pod. */
     bool is_reproducible;
