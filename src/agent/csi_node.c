@@ -19,6 +19,8 @@
 #include "state/step.h"
 #include "state/submit.h"
 #include "volumes/pvc.h"
+#include "model/kube/kubernetes.h"
+#include "model/encoding/json_slice.h"
 
 #define CSI_REVIEW_MS 2000
 /* The kubelet republishes whenever it syncs a pod, which is about as often. */
@@ -61,7 +63,7 @@ static int compare_entries(const void *a, const void *b)
 }
 
 /* Returns the registered drivers, and those of `stored` that may only be restarting. */
-static json_t *list_entries(struct agent *agent, const json_t *stored)
+static json_t *list_entries(struct agent *agent, const struct kube_csi_node *stored)
 {
     struct csi_node *node = agent->csi_node;
     const int64_t now_boot_ms = (int64_t)agent_now().boot_ms;
@@ -73,15 +75,15 @@ static json_t *list_entries(struct agent *agent, const json_t *stored)
         json_list_sort(field_at(entry, "topologyKeys"), compare_strings);
         (void)json_array_append_new(entries, entry);
     }
-    JSON_ARRAY_FOREACH (entry, field_at(stored, "spec.drivers")) {
-        const char *name = field_text(entry, "name");
+    KUBE_FOREACH (entry, stored->spec->drivers) {
+const char *name = entry->name;
         const json_t *known = json_object_get(before, name);
         const int64_t since_boot_ms = known != NULL ? json_integer_value(known) : now_boot_ms;
         if (field_find(drivers, "name", name) != NULL)
             continue;
         (void)json_object_set_new(node->absences, name, json_integer(since_boot_ms));
         if (now_boot_ms - since_boot_ms < DRIVER_ABSENCE_MS_MAX)
-            (void)json_array_append(entries, entry);
+            (void)json_array_append_new(entries, slice_parse(entry->json));
     }
     json_list_sort(entries, compare_entries);
     return entries;
@@ -98,14 +100,14 @@ static void on_node_written(void *user, enum error_code code, const char *messag
         agent->csi_node->is_writing = false;
 }
 
-static void write_node(struct agent *agent, const char *key, json_t *stored, json_t *entries)
+static void write_node(struct agent *agent, const char *key, const struct kube_csi_node *stored, json_t *entries)
 {
     struct error error = ERROR_INIT;
     MEM_AUTO char *text = NULL;
     size_t size_bytes = 0;
     json_auto_t *node = json_pack("{s:s, s:s, s:o, s:{s:O}}", "apiVersion", "storage.k8s.io/v1",
                                   "kind", "CSINode", "metadata",
-                                  stored != NULL ? json_incref(field_at(stored, "metadata"))
+                                  stored->is_set ? slice_parse(stored->metadata->json)
                                                  : json_pack("{s:s}", "name", agent->name),
                                   "spec", "drivers", entries);
     if (model_canonicalize(node, &text, &size_bytes, &error) < 0) {
@@ -124,15 +126,13 @@ static void reconcile_node(struct agent *agent)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object object;
     if (agent->csi_node->is_writing || !model_key_set(&key, MODEL_KIND_CSINODE, "", agent->name))
         return;
-    json_auto_t *stored = core_object(agent->core, model_key_format(&key, text), &object)
-                              ? model_stored_parse(object.body.data, object.body.size_bytes)
-                              : NULL;
+    const struct kube_csi_node *stored = KUBE_OF(csi_node, core_get(agent->core, model_key_format(&key, text)));
     json_auto_t *entries = list_entries(agent, stored);
-    const json_t *listed = field_at(stored, "spec.drivers");
-    if (json_array_size(entries) + json_array_size(listed) > 0 && !json_equal(entries, listed))
+    json_auto_t *listed = json_array();
+KUBE_FOREACH (entry, stored->spec->drivers) (void)json_array_append_new(listed, slice_parse(entry->json));
+if ( !json_equal(entries, listed))
         write_node(agent, text, stored, entries);
 }
 

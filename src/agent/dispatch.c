@@ -57,11 +57,10 @@ static const struct dependents {
 
 static void update_challenges(struct agent *agent, const char *order_key)
 {
-    struct store_object order;
     struct acme_subject subject;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key ingress;
-    if (core_object(agent->core, order_key, &order) && acme_order_subject(order.body, &subject) &&
+    if (acme_order_subject(core_get(agent->core, order_key), &subject) &&
         model_ingress_key(subject.namespace_name, subject.ingress, text) &&
         model_key_parse(text, &ingress))
         ingress_proxy_object_changed(agent, &ingress, INGRESS_SCOPE_OBJECT);

@@ -63,34 +63,24 @@ struct subnet subnet_of_range(struct number_range range)
     return subnet;
 }
 
-struct search {
-    const struct subnet *candidate;
-    bool taken;
-};
 
-static bool visit(void *context, const struct core_member *member)
+
+static bool overlaps_member(const struct core *core, const struct subnet *candidate)
 {
-    struct search *search = context;
-    struct subnet pods, node = {.prefix_bits = 32};
-    memcpy(node.network.ip, member->record->address.ip, sizeof(node.network.ip));
-    search->taken = !member->self && member->status != CORE_MEMBER_LEFT &&
-                    (subnet_overlaps(&node, search->candidate) ||
-                     (subnet_decode(member->record->pod_subnet, &pods) &&
-                      subnet_overlaps(&pods, search->candidate)));
-    return !search->taken;
+CORE_MEMBERS_FOREACH (member, core) {
+struct subnet pods, node = {.prefix_bits = 32};
+memcpy(node.network.ip, member->record->address.ip, sizeof(node.network.ip));
+if (!member->self && member->status != CORE_MEMBER_LEFT && (subnet_overlaps(&node, candidate) || (subnet_decode(member->record->pod_subnet, &pods) && subnet_overlaps(&pods, candidate)))) return true;
+}
+return false;
 }
 
 static bool is_subnet_free(const struct agent *agent, const struct subnet *subnet)
 {
     const struct subnet services = subnet_of_range(agent->service_range);
-    struct search search = {.candidate = subnet};
-    const size_t seeds_count = agent->seeds_count;
-    const struct address *seeds = agent->seeds;
-    if (agent->core != NULL)
-        core_each_member(agent->core, visit, &search);
-    for (size_t i = 0; i < seeds_count; i++)
-        search.taken |= subnet_overlaps(subnet, &(struct subnet){seeds[i], 32});
-    return !search.taken && !subnet_overlaps(subnet, &services) &&
+    bool is_taken = agent->core != NULL && overlaps_member(agent->core, subnet);
+for (size_t i = 0; i < agent->seeds_count; i++) is_taken |= subnet_overlaps(subnet, &(struct subnet){agent->seeds[i], 32});
+return !is_taken && !subnet_overlaps(subnet, &services) &&
            !podnet_is_routed(&subnet->network, subnet->prefix_bits);
 }
 

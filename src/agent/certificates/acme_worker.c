@@ -4,15 +4,14 @@
 #include <sys/time.h>
 
 #include "base/bytes.h"
-#include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/memory_auto.h"
 #include "http/client.h"
-#include "model/encoding/json_field.h"
 #include "os/clock.h"
 #include "tls/certificate.h"
 #include "tls/signing_key.h"
 #include "worker/worker.h"
+#include "model/kube/shoal.h"
+#include "model/encoding/json_slice.h"
 
 #define IDLE_TIMEOUT_MS 20000
 /* An order with a certificate chain of the largest response, escaped. */
@@ -152,26 +151,26 @@ WORKER_REGISTER(acme_client)
 
 /* ---- In the agent */
 
-static bool is_only_for(const json_t *challenges, const json_t *hosts)
+static bool is_only_for(struct kube_acme_challenge_list challenges, struct model_strings hosts)
 {
-    JSON_ARRAY_FOREACH (challenge, challenges)
-        if (!json_list_has(hosts, field_text(challenge, "host")))
-            return false;
-    return json_array_size(challenges) <= json_array_size(hosts);
+KUBE_FOREACH (challenge, challenges)
+if (!model_strings_contain(&hosts, challenge->host)) return false;
+return challenges.count <= hosts.count;
 }
 
 /* Takes only what a call may change. The challenges and records will be published, so one for
  * another host would prove the ownership of that host. */
 static int take_outcome(json_t *order, struct bytes text, struct error *error)
 {
-    json_auto_t *outcome = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
-    json_t *status = json_object_get(outcome, "status");
-    if (!json_is_object(status) ||
-        !is_only_for(json_object_get(status, "challenges"), field_at(order, "spec.hosts")) ||
-        !is_only_for(json_object_get(status, "records"), field_at(order, "spec.dns01.hosts")))
+    /* Parsing removes duplicate keys, so that what is checked is what is stored. */
+json_auto_t *tree = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+    KUBE_LOCAL_TREE(acme_order, outcome, tree);
+KUBE_LOCAL_TREE(acme_order, before, order);
+const struct kube_acme_order_status *status = outcome->status;
+if (kube_check(status, &ERROR_INIT) < 0 || !is_only_for(status->challenges, before->spec->hosts) || !is_only_for(status->records, before->spec->dns01->hosts))
         return worker_reject(error);
-    (void)json_object_set(order, "status", status);
-    if (json_object_get(outcome, "data") == NULL)
+    (void)json_object_set_new(order, "status", slice_parse(status->json));
+    if (outcome->data.size_bytes == 0)
         (void)json_object_del(order, "data");
     return 0;
 }

@@ -12,10 +12,10 @@
 #include "base/memory_auto.h"
 #include "dns/update.h"
 #include "http/client.h"
-#include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
 #include "worker/worker.h"
+#include "model/kube/shoal.h"
 
 /* How long the provider may be silent, as in lego. */
 #define PROVIDER_TIMEOUT_S 30
@@ -29,25 +29,25 @@ struct record_request {
 
 struct record_change {
     struct record_request request;
-    json_t *provider;
+    const struct kube_acme_provider *provider;
     const char *name;
     struct buf value;
     struct http_tls *tls; /* Only for a hook. */
 };
 
-static int call_hook(const struct record_change *change, const json_t *hook, struct error *error)
+static int call_hook(const struct record_change *change,  struct error *error)
 {
-    const char *endpoint = field_text(hook, "endpoint");
+    const char *endpoint = change->provider->httpreq->endpoint;
     buf_auto_t text = BUF_INIT, login = BUF_INIT, headers = BUF_INIT;
     struct http_url url;
     buf_printf(&text, "%s%s%s", endpoint, endpoint[strlen(endpoint) - 1] == '/' ? "" : "/",
                change->request.adds ? "present" : "cleanup");
     if (http_url_parse(buf_text(&text), &url, error) < 0)
         return -1;
-    if (field_at(change->provider, "data") != NULL) {
-        base64_decode(field_text(change->provider, "data.username"), &login);
+    if (change->provider->data->is_set) {
+        base64_decode(change->provider->data->username, &login);
         buf_append_byte(&login, ':');
-        base64_decode(field_text(change->provider, "data.password"), &login);
+        base64_decode(change->provider->data->password, &login);
         buf_append_text(&headers, "Authorization: Basic ");
         base64_encode(bytes_of_buf(&login), &headers);
         buf_append_text(&headers, "\r\n");
@@ -122,23 +122,24 @@ static int ask_name_server(struct name_server *server, struct buf *message, stru
                           (struct bytes){server->response, server->response_bytes}, error);
 }
 
-static int update_zone(const struct record_change *change, const json_t *settings,
+static int update_zone(const struct record_change *change, 
                        struct error *error)
 {
-    buf_auto_t secret_text = BUF_INIT, secret = BUF_INIT, question = BUF_INIT, update = BUF_INIT;
-    base64_decode(field_text(change->provider, "data.tsigSecret"), &secret_text);
+    const struct kube_acme_rfc2136 *settings = change->provider->rfc2136;
+buf_auto_t secret_text = BUF_INIT, secret = BUF_INIT, question = BUF_INIT, update = BUF_INIT;
+    base64_decode(change->provider->data->tsig_secret, &secret_text);
     base64_decode(buf_text(&secret_text), &secret);
     struct name_server server = {
-        .key = {.is_sha512 = strcmp(field_text(settings, "tsigAlgorithm"), "hmac-sha512") == 0,
+        .key = {.is_sha512 = strcmp(settings->tsig_algorithm, "hmac-sha512") == 0,
                 .secret = bytes_of_buf(&secret)},
         .now_wall_s = change->request.now_wall_s};
-    struct http_url url = {.port = (uint16_t)field_number(settings, "port", DNS_PORT)};
+    struct http_url url = {.port = (uint16_t)settings->port};
     struct dns_query query = {.id = (uint16_t)randombytes_random(), .type = DNS_TYPE_SOA};
     struct dns_name zone;
-    (void)snprintf(url.host, sizeof(url.host), "%s", field_text(settings, "nameserver"));
+    (void)snprintf(url.host, sizeof(url.host), "%s", settings->nameserver);
     if (secret.size_bytes == 0 || !base64_is_valid(buf_text(&secret_text)))
         return error_set(error, ERROR_INVALID, "the Secret's tsigSecret must be in base64");
-    if (!dns_name_parse(field_text(settings, "tsigKeyName"), &server.key.name) ||
+    if (!dns_name_parse(settings->tsig_key_name, &server.key.name) ||
         !dns_name_parse(change->name, &query.name))
         return error_set(error, ERROR_INVALID, "its name or tsigKeyName is not a valid DNS name");
     dns_query_write(&query, &question);
@@ -160,16 +161,16 @@ static int prepare_record_worker(struct worker_task *task, struct error *error)
     uint8_t digest[crypto_hash_sha256_BYTES];
     buf_auto_t roots = BUF_INIT;
     worker_take(&fields, &change->request, sizeof(change->request));
-    change->provider = json_loads(worker_take_string(&fields), 0, NULL);
+    change->provider = KUBE_DECODE(acme_provider, bytes_of_string(worker_take_string(&fields)));
     change->name = worker_take_string(&fields);
     const struct bytes key_authorization = bytes_of_string(worker_take_string(&fields));
     if (sodium_init() < 0)
         return error_set(error, ERROR_INTERNAL, "cannot initialize libsodium");
     (void)crypto_hash_sha256(digest, key_authorization.data, key_authorization.size_bytes);
     base64url_encode((struct bytes){digest, sizeof(digest)}, &change->value);
-    if (field_at(change->provider, "httpreq") == NULL)
+    if (!change->provider->httpreq->is_set)
         return 0;
-    base64_decode(field_text(change->provider, "httpreq.caBundle"), &roots);
+    base64_decode(change->provider->httpreq->ca_bundle, &roots);
     return http_tls_new(
         &(struct http_tls_options){.ca_pem = roots.size_bytes > 0 ? buf_text(&roots) : NULL},
         &change->tls, error);
@@ -178,9 +179,7 @@ static int prepare_record_worker(struct worker_task *task, struct error *error)
 static int run_record_worker(struct worker_task *task, struct error *error)
 {
     const struct record_change *change = task->state;
-    const json_t *hook = field_at(change->provider, "httpreq");
-    return hook != NULL ? call_hook(change, hook, error)
-                        : update_zone(change, field_at(change->provider, "rfc2136"), error);
+    return change->provider->httpreq->is_set ? call_hook(change, error) : update_zone(change, error);
 }
 
 static const struct worker_kind record_client = {"dns-record", WORKER_ACCESS_NETWORK,

@@ -84,46 +84,39 @@ void peer_file_load(struct agent *agent)
             agent->options->data_dir);
 }
 
-struct listing {
-    const struct agent *agent;
-    bool wants_dead;
-    size_t count;
-    struct buf text;
-};
 
-static bool list_member(void *context, const struct core_member *member)
+
+/* Appends the dead peers or the others to the `count` that are listed. Returns the new count. */
+static size_t list_peers(const struct agent *agent, bool wants_dead, size_t count, struct buf *lines)
 {
-    struct listing *listing = context;
-    char text[ADDRESS_TEXT_BYTES_MAX];
-    struct address address = {.port = member->record->address.port};
-    memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
-    if (listing->count < PEER_FILE_PEERS_MAX && !member->self && !member->banned &&
-        !member->superseded && member->status != CORE_MEMBER_LEFT &&
-        (member->status == CORE_MEMBER_DEAD) == listing->wants_dead &&
-        !address_equal(&address, &listing->agent->advertise)) {
-        buf_printf(&listing->text, "%s\n", address_format(&address, text));
-        listing->count++;
-    }
-    return listing->count < PEER_FILE_PEERS_MAX;
+CORE_MEMBERS_FOREACH (member, agent->core) {
+char text[ADDRESS_TEXT_BYTES_MAX];
+struct address address = {.port = member->record->address.port};
+memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
+if (count == PEER_FILE_PEERS_MAX) break;
+if (!member->self && !member->banned && !member->superseded && member->status != CORE_MEMBER_LEFT && (member->status == CORE_MEMBER_DEAD) == wants_dead && !address_equal(&address, &agent->advertise)) {
+buf_printf(lines, "%s\n", address_format(&address, text));
+count++;
+}
+}
+return count;
 }
 
 void peer_file_update(const struct agent *agent)
 {
     char stored[FILE_BYTES_MAX];
-    struct listing listing = {.agent = agent, .text = BUF_INIT};
+    buf_auto_t lines = BUF_INIT;
     if (!core_has_synchronized(agent->core)) /* The peers are not known yet. */
         return;
-    buf_printf(&listing.text, "%s\n", agent->cluster_id);
-    core_each_member(agent->core, list_member, &listing);
-    listing.wants_dead = true;
-    core_each_member(agent->core, list_member, &listing);
+    buf_printf(&lines, "%s\n", agent->cluster_id);
+    const size_t live_count = list_peers(agent, false, 0, &lines);
+(void)list_peers(agent, true, live_count, &lines);
     if (agent->has_left)
-        buf_append_text(&listing.text, LEFT_LINE);
+        buf_append_text(&lines, LEFT_LINE);
     read_peers(agent, stored);
-    if (strcmp(stored, buf_text(&listing.text)) != 0)
-        write_peers(agent, &listing.text);
-    buf_fini(&listing.text);
-}
+    if (strcmp(stored, buf_text(&lines)) != 0)
+        write_peers(agent, &lines);
+    }
 
 bool agent_has_peers(const char *data_dir)
 {

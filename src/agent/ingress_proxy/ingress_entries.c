@@ -249,16 +249,16 @@ static void put_challenges(struct agent *agent, const struct model_ingress *ingr
 
 void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *frames)
 {
-    struct store_object object;
     struct model_ingress ingress;
     struct arena arena;
     const struct services *services = core_services(agent->core);
     arena_init(&arena, 0);
-    if (core_object(agent->core, key, &object) &&
-        services_ingress_routes(services, key, object.body, &arena, &ingress)) {
-        (void)ingress_apply_canary_step(agent->core, object.uid, &ingress);
-        put_routes(agent, services, &ingress, object.created_wall_ms, frames);
-        put_certificates(agent, &ingress, object.created_wall_ms, frames);
+    const struct store_object *object = core_get(agent->core, key);
+if (object != NULL &&
+        services_ingress_routes(services, key, object->body, &arena, &ingress)) {
+        (void)ingress_apply_canary_step(agent->core, object->uid, &ingress);
+        put_routes(agent, services, &ingress, object->created_wall_ms, frames);
+        put_certificates(agent, &ingress, object->created_wall_ms, frames);
         put_challenges(agent, &ingress, frames);
         model_ingress_fini(&ingress);
     }

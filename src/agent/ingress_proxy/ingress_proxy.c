@@ -22,7 +22,6 @@
 #include "keys/keys.h"
 #include "limit_entries.h"
 #include "model/decode/ingress.h"
-#include "model/encoding/json_slice.h"
 #include "model/validation/name.h"
 #include "network/dns_port.h"
 #include "network/podnet.h"
@@ -39,6 +38,7 @@
 #include "state/problems.h"
 #include "state/step.h"
 #include "table_cache.h"
+#include "model/kube/shoal.h"
 
 /* Limits per event loop iteration: the time spent, and how much of a full table is sent. */
 #define ITERATION_US     2000
@@ -162,13 +162,11 @@ static bool check_canary(void *user, const char *ingress, uint64_t requests_coun
     struct agent *agent = user;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[2 * MODEL_KEY_TEXT_BYTES_MAX];
     const struct canary_errors errors = {key, requests_count, failed_count};
-    struct store_object object;
     (void)snprintf(key, sizeof(key), "%s%s", model_key_prefix(&model_kind_ingress, NULL, prefix),
                    ingress);
     agent_step(agent, &(struct event){.kind = EVENT_CANARY, .canary = &errors});
-    return core_object(agent->core, key, &object) &&
-           slice_annotation(object.body, MODEL_ANNOTATION_CANARY_STOPPED).size_bytes >
-               strlen("\"\"");
+    const struct kube_object_meta *metadata = KUBE_METADATA(core_get(agent->core, key));
+return model_pairs_text(&metadata->annotations, MODEL_ANNOTATION_CANARY_STOPPED)[0] != '\0';
 }
 
 static void on_demand_name(const char *namespace_name, struct buf *name)
@@ -320,11 +318,7 @@ static void mark_ingress(struct ingress_proxy *ingress_proxy, const char *text)
     runtime_start_ingress_proxy(ingress_proxy->agent->runtime);
 }
 
-static bool visit_ingress(void *context, const struct store_object *object)
-{
-    mark_ingress(context, object->key);
-    return true;
-}
+
 
 /* Called when an Ingress gains or loses a host name, or starts or stops exceeding its namespace's
  * budget, and when anything changes that a Gateway or route depends on. */
@@ -337,27 +331,21 @@ static void on_problems_changed(void *context, const char *text)
     ingress_record_problems(agent->api, text);
 }
 
-/* Visits the Ingresses of a namespace, or of all if `namespace_name` is NULL. */
-static void each_ingress(const struct agent *agent, const char *namespace_name,
-                         core_object_visit visit, void *context)
+/* Marks the objects of a kind in a namespace, or in all if `namespace_name` is NULL. */
+static void mark_ingresses(struct ingress_proxy *ingress_proxy, const struct model_kind_info *kind, const char *namespace_name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    core_each_object(agent->core, model_key_prefix(&model_kind_ingress, namespace_name, prefix),
-                     visit, context);
+char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+CORE_OBJECTS_FOREACH (object, ingress_proxy->agent->core, model_key_prefix(kind, namespace_name, prefix))
+mark_ingress(ingress_proxy, object->key);
 }
 
-static bool note_ingress(void *context, const struct store_object *object)
-{
-    (void)object;
-    *(bool *)context = true;
-    return false;
-}
+
 
 static bool has_object(const struct agent *agent, const char *prefix)
 {
-    bool found = false;
-    core_each_object(agent->core, prefix, note_ingress, &found);
-    return found;
+CORE_OBJECTS_FOREACH (object, agent->core, prefix)
+return true;
+return false;
 }
 
 static bool has_ingress(const struct agent *agent, const char *namespace_name)
@@ -370,9 +358,8 @@ static bool has_ingress(const struct agent *agent, const char *namespace_name)
 static bool mark_changes(struct ingress_proxy *ingress_proxy)
 {
     if (ingress_proxy->ingresses_stale) {
-        each_ingress(ingress_proxy->agent, NULL, visit_ingress, ingress_proxy);
-        core_each_object(ingress_proxy->agent->core, model_gateway_kinds[MODEL_GATEWAY].key_prefix,
-                         visit_ingress, ingress_proxy);
+        mark_ingresses(ingress_proxy, &model_kind_ingress,  NULL);
+        mark_ingresses(ingress_proxy, &model_gateway_kinds[MODEL_GATEWAY].info, NULL);
     }
     ingress_proxy->ingresses_stale = false;
     ingress_proxy->marked_namespace[0] = '\0';
@@ -648,7 +635,7 @@ static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *name
 {
     if (!ingress_proxy->ingresses_stale &&
         strcmp(ingress_proxy->marked_namespace, namespace_name) != 0)
-        each_ingress(ingress_proxy->agent, namespace_name, visit_ingress, ingress_proxy);
+        mark_ingresses(ingress_proxy, &model_kind_ingress,  namespace_name);
     (void)snprintf(ingress_proxy->marked_namespace, sizeof(ingress_proxy->marked_namespace), "%s",
                    namespace_name);
 }

@@ -10,26 +10,22 @@
 #include "base/integer.h"
 #include "dns/resolve.h"
 #include "ingress/feed.h"
-#include "model/encoding/json_slice.h"
 #include "model/kind.h"
 #include "model/object/concurrency.h"
 #include "seal/at_rest.h"
 #include "service_entries.h"
+#include "model/kube/shoal.h"
 
 /* Returns 0 if the Service has no valid limit. */
 static uint32_t request_limit_of(const struct core *core, const struct service *service)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t key = BUF_INIT;
-    struct store_object object;
     buf_printf(&key, "%s%s", model_key_prefix(&model_kind_service, service->namespace_name, prefix),
                service->name);
-    if (service->spec == NULL || !core_object(core, buf_text(&key), &object))
-        return 0;
-    const struct bytes quoted = slice_annotation(object.body, MODEL_ANNOTATION_MAX_REQUESTS);
-    if (quoted.size_bytes < 2 || quoted.data[quoted.size_bytes - 1] != '"')
-        return 0;
-    const unsigned long count = strtoul((const char *)quoted.data + 1, NULL, 10);
+    if (service->spec == NULL ) return 0;
+const struct kube_object_meta *metadata = KUBE_METADATA(core_get(core, buf_text(&key)));
+const unsigned long count = strtoul(model_pairs_text(&metadata->annotations, MODEL_ANNOTATION_MAX_REQUESTS), NULL, 10);
     return count <= MODEL_CONCURRENT_REQUESTS_MAX ? (uint32_t)count : 0;
 }
 
@@ -54,17 +50,7 @@ void table_entries_of_limit(const struct core *core, const struct service *servi
     }
 }
 
-static bool put_proxy_peer(void *value, const struct core_member *member)
-{
-    struct subnet subnet;
-    if (member->banned || member->removed || member->superseded ||
-        member->status == CORE_MEMBER_LEFT || !subnet_decode(member->record->pod_subnet, &subnet))
-        return true;
-    ingress_put_u32(value, load_be32(subnet.network.ip + 12) + 1); /* The pods' gateway. */
-    ingress_put_u16(value, DNS_PORT);
-    ingress_put_u8(value, member->status == CORE_MEMBER_DEAD);
-    return true;
-}
+
 
 void table_entries_of_peers(const struct core *core, const struct seal_cluster *cluster,
                             struct buf *frames)
@@ -79,6 +65,14 @@ void table_entries_of_peers(const struct core *core, const struct seal_cluster *
                          greeting + sizeof(greeting) - SEAL_TEXT_KEY_BYTES);
         buf_append(&value, greeting, sizeof(greeting));
     }
-    core_each_member(core, put_proxy_peer, &value);
+    CORE_MEMBERS_FOREACH (member, core) {
+    struct subnet subnet;
+    if (member->banned || member->removed || member->superseded ||
+        member->status == CORE_MEMBER_LEFT || !subnet_decode(member->record->pod_subnet, &subnet))
+        continue;
+    ingress_put_u32(&value, load_be32(subnet.network.ip + 12) + 1); /* The pods' gateway. */
+    ingress_put_u16(&value, DNS_PORT);
+    ingress_put_u8(&value, member->status == CORE_MEMBER_DEAD);
+}
     ingress_put_frame(frames, INGRESS_PEERS, (struct bytes){0}, bytes_of_buf(&value));
 }

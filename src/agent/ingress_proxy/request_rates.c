@@ -13,18 +13,18 @@ static void add_rate(struct request_rates *rates, enum model_kind kind, const ch
                      const struct wire_request_rate *measured)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     (void)model_key_prefix(model_kind_info(kind), NULL, text);
     size_t prefix_bytes = strlen(text);
     if (prefix_bytes + strlen(name) >= sizeof(text))
         return;
     memcpy(text + prefix_bytes, name, strlen(name) + 1);
-    if (!core_object(rates->agent->core, text, &object))
+    const struct store_object *object = core_get(rates->agent->core, text);
+if (object == NULL)
         return;
     MEM_GROW(rates->items, rates->count, rates->capacity);
     struct wire_request_rate *rate = &rates->items[rates->count++];
     *rate = *measured;
-    memcpy(rate->object_uid, object.uid, sizeof(rate->object_uid));
+    memcpy(rate->object_uid, object->uid, sizeof(rate->object_uid));
 }
 
 void request_rates_add(void *user, const struct request_delta *delta)

@@ -24,6 +24,7 @@
 #include "state/problems.h"
 #include "tls/authority.h"
 #include "transport/net.h"
+#include "model/kube/shoal.h"
 
 /* Interval between checks of the listeners and the certificate. */
 #define RECONCILE_MS 10000
@@ -138,26 +139,9 @@ static bool is_dns_name(const char *name)
            strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.") == strlen(name);
 }
 
-struct address_list {
-    struct address *items;
-    size_t count;
-};
 
-static bool add_pool(void *context, const struct store_object *object)
-{
-    struct address_list *list = context;
-    struct model_address_pool pool;
-    struct error ignored = ERROR_INIT;
-    if (model_address_pool_decode(object->body, &pool, &ignored) < 0)
-        return true;
-    const uint32_t ip = htonl(pool.api_ip);
-    if (ip != 0) {
-        list->items[list->count] = (struct address){.ip = {[10] = 0xff, [11] = 0xff}};
-        memcpy(list->items[list->count++].ip + 12, &ip, sizeof(ip));
-    }
-    model_address_pool_fini(&pool);
-    return list->count < ADDRESSES_MAX;
-}
+
+
 
 /* Appends the API's floating addresses, and returns the new count. Every node lists them, so that
  * it can take over at once. Reads the pools, because the Service table may not be computed yet. */
@@ -165,10 +149,13 @@ static size_t add_floating(const struct agent *agent, struct address addresses[A
                            size_t count)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct address_list list = {addresses, count};
-    core_each_object(agent->core, model_key_prefix(&model_kind_addresspool, NULL, prefix), add_pool,
-                     &list);
-    return list.count;
+    CORE_OBJECTS_FOREACH (pool, agent->core, model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
+const uint32_t ip = htonl(model_ipv4_parse(KUBE_OF(address_pool, pool)->spec->api));
+if (ip == 0 || count == ADDRESSES_MAX) continue;
+addresses[count] = (struct address){.ip = {[10] = 0xff, [11] = 0xff}};
+memcpy(addresses[count++].ip + 12, &ip, sizeof(ip));
+}
+return count;
 }
 
 static uint64_t hash_floating(const struct agent *agent)

@@ -5,12 +5,10 @@
 #include "agent_internal.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/json_text.h"
 #include "base/share.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "network/metadata.h"
 #include "network_internal.h"
+#include "model/kube/shoal.h"
 
 #define NAMESPACE_KEY_PREFIX "namespaces//"
 #define METADATA_LABEL       "shoal.dev/metadata-service"
@@ -18,11 +16,8 @@
 
 static bool has_metadata_label(const struct agent *agent, const char *key)
 {
-    struct store_object object;
-    json_auto_t *json =
-        core_object(agent->core, key, &object) ? model_body_parse(object.body) : NULL;
-    return strcmp(json_text(json_object_get(field_at(json, "metadata.labels"), METADATA_LABEL)),
-                  "allow") == 0;
+const struct kube_object_meta *metadata = KUBE_METADATA(core_get(agent->core, key));
+return strcmp(model_pairs_text(&metadata->labels, METADATA_LABEL), "allow") == 0;
 }
 
 void metadata_access_changed(struct agent *agent, const char *key)
@@ -44,15 +39,12 @@ void metadata_access_changed(struct agent *agent, const char *key)
                    error.message);
 }
 
-static bool note_metadata_label(void *context, const struct store_object *object)
-{
-    metadata_access_changed(context, object->key);
-    return true;
-}
+
 
 void metadata_access_open(struct agent *agent)
 {
     agent->network->metadata_namespaces = json_object();
     metadata_access_changed(agent, NAMESPACE_KEY_PREFIX SYSTEM_NAMESPACE);
-    core_each_object(agent->core, NAMESPACE_KEY_PREFIX, note_metadata_label, agent);
+    CORE_OBJECTS_FOREACH (object, agent->core, NAMESPACE_KEY_PREFIX)
+metadata_access_changed(agent, object->key);
 }

@@ -58,16 +58,15 @@ static void add_pods_probe(struct net_check *check, const struct podnet_paths *p
     (void)net_probes_add(&check->probes, probe);
 }
 
-static bool add_member(void *context, const struct core_member *member)
+static void add_member(struct net_check *check, const struct core_member *member)
 {
-    struct net_check *check = context;
     const struct wire_member *record = member->record;
     struct address node = {.port = 0};
     struct podnet_paths paths;
     memcpy(node.ip, record->address.ip, sizeof(node.ip));
     if (member->self || !address_is_ipv4(&node) ||
         (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT))
-        return true;
+        return;
     struct net_probe probe = {
         .what = "node", .ip = load_be32(node.ip + 12), .port = record->address.port};
     (void)snprintf(probe.to, sizeof(probe.to), "%.*s", (int)record->name.size_bytes,
@@ -75,7 +74,7 @@ static bool add_member(void *context, const struct core_member *member)
     (void)net_probes_add(&check->probes, &probe);
     if (peer_paths_find(check->agent, member, &paths))
         add_pods_probe(check, &paths, &probe);
-    return ++check->members_count < MEMBERS_MAX;
+    check->members_count++;
 }
 
 /* Connects from the host, because NetworkPolicies may reject a probe endpoint. */
@@ -208,7 +207,8 @@ void net_check_begin(void *context, void (*done)(void *user, json_t *probes), vo
         .agent = agent, .done = done, .user = user, .probes.needs_firewalls = true};
     runtime_start_ingress_proxy(agent->runtime);
     net_probes_add_local(agent, &check->probes);
-    core_each_member(agent->core, add_member, check);
+    CORE_MEMBERS_FOREACH (member, agent->core)
+if (check->members_count < MEMBERS_MAX) add_member(check, member);
     add_api(check);
     services_each(core_services(agent->core), NULL, add_service, check);
     net_probes_run(agent, &check->probes, on_checked, check);

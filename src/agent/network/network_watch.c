@@ -20,6 +20,7 @@
 #include "state/problems.h"
 #include "state/step.h"
 #include "transport/net.h"
+#include "base/backoff.h"
 
 /* Delay that batches related kernel notifications. */
 #define GATHER_MS 20
@@ -168,8 +169,7 @@ static void finish_check(struct network_watch *watch)
         if (watch->found_problem != watch->problem)
             report_problem(agent, watch->found_problem);
         watch->problem = watch->found_problem;
-        if (watch->check_pause_ms < CHECK_MS_MAX)
-            watch->check_pause_ms *= 2;
+        watch->check_pause_ms = backoff_next_ms(watch->check_pause_ms, CHECK_MS, CHECK_MS_MAX);
     }
     if (runtime_pods_count(agent->runtime) > 0)
         (void)uv_timer_start(&watch->check_timer, on_check, watch->check_pause_ms, 0);
@@ -190,9 +190,7 @@ static bool was_just_repaired(const struct network_watch *watch)
 
 static void back_off(struct network_watch *watch)
 {
-    watch->pause_ms = was_just_repaired(watch) ? 2 * watch->pause_ms : GATHER_MS;
-    if (watch->pause_ms > PAUSE_MS_MAX)
-        watch->pause_ms = PAUSE_MS_MAX;
+    watch->pause_ms = backoff_next_ms(was_just_repaired(watch) ? watch->pause_ms : 0, GATHER_MS, PAUSE_MS_MAX);
     watch->repaired_boot_ms = agent_now().boot_ms;
 }
 
@@ -213,13 +211,12 @@ static bool has_public_address(const struct core_member *member)
     return !model_service_range_may_contain(ip) && ip >> 16 != 0xa9fe && ip >> 24 != 127;
 }
 
-static bool visit_node(void *context, const struct core_member *member)
+static void gather_node(struct network_watch *watch, const struct core_member *member)
 {
-    struct network_watch *watch = context;
     const struct agent *agent = watch->agent;
     struct subnet subnet;
     if (member->self || member->banned || member->status == CORE_MEMBER_LEFT)
-        return true;
+        return;
     MEM_GROW(watch->nodes, watch->nodes_count, watch->nodes_capacity);
     struct podnet_node *node = &watch->nodes[watch->nodes_count++];
     *node = (struct podnet_node){.may_tunnel = may_tunnel(agent, member)};
@@ -231,13 +228,12 @@ static bool visit_node(void *context, const struct core_member *member)
     memcpy(node->node.ip, member->record->address.ip, sizeof(node->node.ip));
     node->node.port = member->record->address.port;
     if (!subnet_decode(member->record->pod_subnet, &subnet))
-        return true;
+        return;
     node->subnet = subnet.network;
     node->prefix_bits = subnet.prefix_bits;
     /* The node with the larger ID changes its subnet. */
     if (subnet_overlaps(&subnet, &agent->network->pod_subnet) && member->node < agent->identity.id)
         watch->move = agent->options->pod_cidr == NULL;
-    return true;
 }
 
 static void gather_nodes(struct network_watch *watch)
@@ -247,7 +243,8 @@ static void gather_nodes(struct network_watch *watch)
                        has_public_address(&self);
     watch->nodes_count = 0;
     watch->move = false;
-    core_each_member(watch->agent->core, visit_node, watch);
+    CORE_MEMBERS_FOREACH (member, watch->agent->core)
+gather_node(watch, member);
     if (watch->move)
         subnet_choose(watch->agent, &watch->move_to);
 }

@@ -205,33 +205,30 @@ static void move_to(struct agent *agent, const struct address *local, const char
 
 /* What the other members say about the cluster's network. */
 struct survey {
-    const struct agent *agent;
     bool has_peers;
     bool uses_local;       /* The route to some member starts at the node's local address. */
     struct address source; /* The host's address toward the first member that has a route. */
 };
 
-static bool survey_member(void *context, const struct core_member *member)
+
+
+static struct survey survey_members(const struct agent *agent)
 {
-    struct survey *survey = context;
+    struct survey survey = {.has_peers = false};
+    CORE_MEMBERS_FOREACH (member, agent->core) {
     struct address source = {.port = 0};
     struct address peer = {.port = member->record->address.port};
     memcpy(peer.ip, member->record->address.ip, sizeof(peer.ip));
     if (member->self || member->status == CORE_MEMBER_LEFT)
-        return true;
-    survey->has_peers = true;
-    if (!address_towards(&peer, &source) || !is_external(survey->agent, &source))
-        return true;
-    if (!address_is_set(&survey->source))
-        survey->source = source;
-    survey->uses_local = has_same_ip(&source, &survey->agent->local_address);
-    return !survey->uses_local;
+        continue;
+    survey.has_peers = true;
+    if (!address_towards(&peer, &source) || !is_external(agent, &source))
+        continue;
+    if (!address_is_set(&survey.source))
+        survey.source = source;
+    survey.uses_local = has_same_ip(&source, &agent->local_address);
+    if (survey.uses_local) break;
 }
-
-static struct survey survey_members(const struct agent *agent)
-{
-    struct survey survey = {.agent = agent};
-    core_each_member(agent->core, survey_member, &survey);
     return survey;
 }
 

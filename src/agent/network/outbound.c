@@ -9,34 +9,14 @@
 #include "addresses/subnet.h"
 #include "agent_internal.h"
 #include "base/address_scope.h"
-#include "model/decode/workload.h"
 #include "network/podnet.h"
 #include "service/tenant_request.h"
 #include "transport/net.h"
+#include "model/kube/shoal.h"
 
-struct search {
-    const struct address *address;
-    enum request_place place;
-};
 
-static bool visit_member(void *context, const struct core_member *member)
-{
-    struct search *search = context;
-    const struct address *address = search->address;
-    struct subnet pods;
-    if (memcmp(member->record->address.ip, address->ip, sizeof(address->ip)) == 0) {
-        search->place =
-            member->record->address.port == address->port ? REQUEST_RESERVED : REQUEST_NODE;
-    } else if (search->place == REQUEST_OUTSIDE &&
-               subnet_decode(member->record->pod_subnet, &pods) &&
-               subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
-        pods.network.ip[15]++; /* The gateway is the subnet's first address. */
-        search->place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
-                            ? REQUEST_RESERVED
-                            : REQUEST_POD_NETWORK;
-    }
-    return search->place != REQUEST_RESERVED;
-}
+
+
 
 static bool is_local(const struct address *address)
 {
@@ -70,14 +50,28 @@ static bool has_listener(const struct address *address)
 static enum request_place locate(void *context, const struct address *address)
 {
     struct agent *agent = context;
-    struct search search = {address, REQUEST_OUTSIDE};
-    core_each_member(agent->core, visit_member, &search);
-    if (search.place == REQUEST_POD_NETWORK || search.place == REQUEST_RESERVED)
-        return search.place;
+    enum request_place place = REQUEST_OUTSIDE;
+    CORE_MEMBERS_FOREACH (member, agent->core) {
+    struct subnet pods;
+    if (memcmp(member->record->address.ip, address->ip, sizeof(address->ip)) == 0) {
+        place =
+            member->record->address.port == address->port ? REQUEST_RESERVED : REQUEST_NODE;
+    } else if (place == REQUEST_OUTSIDE &&
+               subnet_decode(member->record->pod_subnet, &pods) &&
+               subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
+        pods.network.ip[15]++; /* The gateway is the subnet's first address. */
+        place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
+                            ? REQUEST_RESERVED
+                            : REQUEST_POD_NETWORK;
+    }
+    if (place == REQUEST_RESERVED) break;
+}
+    if (place == REQUEST_POD_NETWORK || place == REQUEST_RESERVED)
+        return place;
     if (address->port == PODNET_GOSSIP_PORT)
         return REQUEST_RESERVED;
     if (!is_local(address))
-        return search.place;
+        return place;
     if (address->port == net_address(agent->net).port)
         return REQUEST_RESERVED;
     return has_listener(address) ? REQUEST_NODE : REQUEST_HOST_PORT;
@@ -86,18 +80,16 @@ static enum request_place locate(void *context, const struct address *address)
 int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    struct store_object object;
     struct model_key parsed;
-    void *memory;
-    if (!model_key_parse(key, &parsed) || !core_object(agent->core, key, &object))
+    const struct store_object *object = core_get(agent->core, key);
+if (!model_key_parse(key, &parsed) || object == NULL)
         return error_set(error, ERROR_NOT_FOUND, "%s not found", key);
     const struct tenant_request request = {.namespace_name = parsed.namespace_name,
-                                           .labels = model_labels_decode(object.body, &memory),
+                                           .labels = KUBE_METADATA(object)->labels,
                                            .locate = locate,
                                            .context = agent};
     (void)address_format(to, text);
     const char *problem = core_route_request(agent->core, &request, to);
-    model_labels_free(memory);
     return problem == NULL
                ? 0
                : error_set(error, ERROR_DENIED, "cannot connect to %s: %s", text, problem);

@@ -157,13 +157,7 @@ static struct podnet_paths *paths_of_member(const struct peer_paths *paths,
                                                                                            : NULL;
 }
 
-static bool note_generation(void *context, const struct core_member *member)
-{
-    struct podnet_paths *found = paths_of_member(context, member);
-    if (found != NULL && member->status == CORE_MEMBER_ALIVE)
-        found->peer.generation = member->record->generation;
-    return true;
-}
+
 
 void peer_paths_update(struct agent *agent, struct podnet_paths *list, size_t count)
 {
@@ -172,7 +166,11 @@ void peer_paths_update(struct agent *agent, struct podnet_paths *list, size_t co
     mem_free(paths->list);
     paths->list = list;
     paths->count = count;
-    core_each_member(agent->core, note_generation, paths);
+    CORE_MEMBERS_FOREACH (member, agent->core) {
+    struct podnet_paths *found = paths_of_member(paths, member);
+    if (found != NULL && member->status == CORE_MEMBER_ALIVE)
+        found->peer.generation = member->record->generation;
+}
     for (size_t i = 0; i < count; i++)
         peers[i] = list[i].peer;
     path_finder_set_peers(paths->finder, peers, count);

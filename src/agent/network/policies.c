@@ -106,12 +106,10 @@ static void report(const struct policy_feed *feed, const struct policy_namespace
     char key_text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct agent *agent = feed->agent;
     struct model_key key;
-    struct store_object object;
     buf_auto_t message = BUF_INIT;
     bool isolated = feed->error.code == ERROR_NONE;
-    if (!model_key_set(&key, MODEL_KIND_NETWORKPOLICY, namespace_policy->name,
-                       namespace_policy->policy_name) ||
-        !core_object(agent->core, model_key_format(&key, key_text), &object))
+    const struct store_object *object = model_key_set(&key, MODEL_KIND_NETWORKPOLICY, namespace_policy->name, namespace_policy->policy_name) ? core_get(agent->core, model_key_format(&key, key_text)) : NULL;
+if (object == NULL)
         return; /* The policy was deleted meanwhile. */
     buf_printf(&message, "namespace %s is %s on node %s: %s", namespace_policy->name,
                isolated ? "isolated" : "not protected by its current policies", agent->name,
@@ -122,7 +120,7 @@ static void report(const struct policy_feed *feed, const struct policy_namespace
                                      .kind = &model_kind_networkpolicy,
                                      .namespace_name = namespace_policy->name,
                                      .name = namespace_policy->policy_name,
-                                     .uid = model_uid_format(object.uid, uid),
+                                     .uid = model_uid_format(object->uid, uid),
                                      .container = "",
                                      .warning = true,
                                      .reason = isolated ? "NamespaceIsolated" : "NotEnforced",

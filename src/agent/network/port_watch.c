@@ -49,12 +49,11 @@ bool port_watch_trusts(const struct agent *agent, const char *namespace_name)
 void port_watch_changed(struct agent *agent, const char *key)
 {
     struct port_watch *watch = agent->network->ports;
-    struct store_object object;
     if (watch == NULL || !string_has_prefix(key, NAMESPACES_PREFIX))
         return;
     const char *name = key + strlen(NAMESPACES_PREFIX);
-    const bool is_trusted =
-        core_object(agent->core, key, &object) && api_namespace_is_trusted(object.body);
+    const struct store_object *object = core_get(agent->core, key);
+const bool is_trusted = object != NULL && api_namespace_is_trusted(object->body);
     pthread_mutex_lock(&watch->lock);
     (void)(is_trusted ? json_object_set_new(watch->trusted, name, json_true())
                       : json_object_del(watch->trusted, name));
@@ -100,17 +99,12 @@ int port_watch_check(struct agent *agent, const struct model_pod *spec, struct e
     return 0;
 }
 
-static bool note_trust(void *context, const struct store_object *object)
-{
-    port_watch_changed(context, object->key);
-    return true;
-}
+
 
 /* Canonical JSON has one spelling of the key. */
-static bool note_declared_ports(void *context, const struct store_object *object)
+static void note_declared_ports(struct podnet_declared *declared, const struct store_object *object)
 {
     static const char key[] = "\"hostPort\":";
-    struct podnet_declared *declared = context;
     const char *at = (const char *)object->body.data, *end = at + object->body.size_bytes;
     while ((at = memmem(at, (size_t)(end - at), key, strlen(key))) != NULL) {
         uint16_t port = 0;
@@ -118,7 +112,6 @@ static bool note_declared_ports(void *context, const struct store_object *object
             port = (uint16_t)(port * 10 + *at - '0');
         declared->ports[port / 8] |= (uint8_t)(1u << port % 8);
     }
-    return true;
 }
 
 /* After a failure to save the table, the next review tries again. */
@@ -166,9 +159,8 @@ static void on_ports_due(uv_timer_t *timer)
          kind < MODEL_NAMED_KINDS_COUNT && declared->namespace_name[0] != '\0'; kind++) {
         const struct model_kind_info *info = model_kind_info(kind);
         if (info->pod_keys != NULL || info->jobs != NULL)
-            core_each_object(watch->agent->core,
-                             model_key_prefix(info, declared->namespace_name, prefix),
-                             note_declared_ports, declared);
+            CORE_OBJECTS_FOREACH (object, watch->agent->core, model_key_prefix(info, declared->namespace_name, prefix))
+note_declared_ports(declared, object);
     }
     pool_submit(watch->agent->loop, POOL_NETWORK, review_ports, on_ports_reviewed, watch);
 }
@@ -186,7 +178,8 @@ void port_watch_open(struct agent *agent, void (*on_lost_frontends)(struct agent
                                  .on_proxy_ports = on_proxy_ports,
                                  .lock = PTHREAD_MUTEX_INITIALIZER,
                                  .trusted = json_object()};
-    core_each_object(agent->core, NAMESPACES_PREFIX, note_trust, agent);
+    CORE_OBJECTS_FOREACH (object, agent->core, NAMESPACES_PREFIX)
+port_watch_changed(agent, object->key);
     buf_printf(&watch->path, "%s/ports", agent->options->data_dir);
     if (file_read_optional(buf_text(&watch->path), PORTS_FILE_BYTES_MAX, &saved, &error) < 0)
         agent_warn("the previous owners of this node's ports are unknown: %s", error.message);

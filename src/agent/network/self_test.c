@@ -80,9 +80,27 @@ struct affected {
 };
 
 struct peer_findings {
-    const struct agent *agent;
-    struct affected unreachable, without_path, exposed;
+struct affected unreachable, without_path, exposed;
 };
+
+static struct peer_findings examine_peers(const struct agent *agent)
+{
+struct peer_findings findings = {0};
+CORE_MEMBERS_FOREACH (member, agent->core) {
+    struct podnet_paths paths;
+    if (member->status != CORE_MEMBER_ALIVE || !peer_paths_find(agent, member, &paths) ||
+        !paths.has_route || explains_its_silence(member))
+        continue;
+    const enum podnet_path path = podnet_chosen_path(&paths);
+    if (path == PODNET_PATH_NONE)
+        add_affected(&findings.without_path, member, &paths);
+    else if (paths.peer.is_unreachable)
+        add_affected(&findings.unreachable, member, &paths);
+    if (paths.is_public && (path == PODNET_PATH_LINK || path == PODNET_PATH_VXLAN))
+        add_affected(&findings.exposed, member, &paths);
+}
+return findings;
+}
 
 static void add_affected(struct affected *affected, const struct core_member *member,
                          const struct podnet_paths *paths)
@@ -100,22 +118,7 @@ static bool explains_its_silence(const struct core_member *member)
     return bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
 }
 
-static bool examine_peer(void *context, const struct core_member *member)
-{
-    struct peer_findings *findings = context;
-    struct podnet_paths paths;
-    if (member->status != CORE_MEMBER_ALIVE || !peer_paths_find(findings->agent, member, &paths) ||
-        !paths.has_route || explains_its_silence(member))
-        return true;
-    const enum podnet_path path = podnet_chosen_path(&paths);
-    if (path == PODNET_PATH_NONE)
-        add_affected(&findings->without_path, member, &paths);
-    else if (paths.peer.is_unreachable)
-        add_affected(&findings->unreachable, member, &paths);
-    if (paths.is_public && (path == PODNET_PATH_LINK || path == PODNET_PATH_VXLAN))
-        add_affected(&findings->exposed, member, &paths);
-    return true;
-}
+
 
 /* Returns `prefix`, the affected peers and `suffix`, or NULL if there are none. */
 static const char *name_affected(const struct affected *affected, const char *prefix,
@@ -142,9 +145,8 @@ static bool report_peers(const struct self_test *test)
         [PODNET_PATH_NONE] = "; run `modprobe wireguard` on both nodes, and restart their agents",
         [PODNET_PATH_WIREGUARD] = "; allow UDP port 7602 between the nodes",
         [PODNET_PATH_VXLAN] = "; allow UDP port 7601 between the nodes"};
-    struct peer_findings findings = {.agent = test->agent};
+    const struct peer_findings findings = examine_peers(test->agent);
     buf_auto_t text = BUF_INIT;
-    core_each_member(test->agent->core, examine_peer, &findings);
     const struct affected *unreachable = &findings.unreachable;
     if (unreachable->count > 0 && !keeps_failing(test, NET_LOCAL_POD))
         report_blocked(test, reason,
@@ -187,8 +189,7 @@ static void on_tested(void *user, const struct net_probes *results)
 static void on_test_due(uv_timer_t *timer)
 {
     struct self_test *test = timer->data;
-    struct peer_findings findings = {.agent = test->agent};
-    core_each_member(test->agent->core, examine_peer, &findings);
+    const struct peer_findings findings = examine_peers(test->agent);
     struct net_probes probes = {.needs_firewalls = findings.unreachable.count > 0};
     net_probes_add_local(test->agent, &probes);
     net_probes_run(test->agent, &probes, on_tested, test);

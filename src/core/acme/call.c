@@ -6,12 +6,12 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/json_list.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "records.h"
 #include "schedule.h"
 #include "session.h"
+#include "base/minmax.h"
 
 /* Time for every ingress proxy to learn a challenge, after its node has. */
 #define PUBLISH_MS (2 * SECOND_MS)
@@ -26,10 +26,12 @@
 
 struct call {
     struct session session;
-    json_t *order, *status;
-    const json_t *hosts;
+    const struct kube_acme_order *before; /* The order when the call began. */
+json_t *order, *status;
+struct model_strings hosts;
     bool is_invalid;  /* The order is, so no challenge is answered. */
-    uint64_t wait_ms; /* Until the next call, if this one succeeds. */
+    bool is_issued;
+uint64_t wait_ms; /* Until the next call, if this one succeeds. */
 };
 
 static bool has_status(const json_t *resource, const char *status)
@@ -70,13 +72,13 @@ static json_t *list_orders(struct session *session)
     return urls;
 }
 
-static bool is_open_for(const json_t *order, const json_t *hosts)
+static bool is_open_for(const json_t *order, struct model_strings hosts)
 {
     const json_t *identifiers = json_object_get(order, "identifiers");
-    JSON_ARRAY_FOREACH (host, hosts)
-        if (field_find(identifiers, "value", json_text(host)) == NULL)
+    KUBE_FOREACH (host, hosts)
+        if (field_find(identifiers, "value", host) == NULL)
             return false;
-    return json_array_size(identifiers) == json_array_size(hosts) &&
+    return json_array_size(identifiers) == hosts.count &&
            (has_status(order, "pending") || has_status(order, "ready"));
 }
 
@@ -102,9 +104,9 @@ static int create_order(struct call *call, struct buf *url, struct error *error)
 {
     struct session *session = &call->session;
     json_t *identifiers = json_array();
-    JSON_ARRAY_FOREACH (host, call->hosts)
+    KUBE_FOREACH (host, call->hosts)
         (void)json_array_append_new(identifiers,
-                                    json_pack("{s:s, s:O}", "type", "dns", "value", host));
+                                    json_pack("{s:s, s:s}", "type", "dns", "value", host));
     if (session_send(session, field_text(session->directory, "newOrder"),
                      json_pack("{s:o}", "identifiers", identifiers), error) < 0)
         return error_prefix(error, "cannot place the order");
@@ -187,11 +189,11 @@ static int take_challenge(struct call *call, const char *host, const json_t *cha
                           json_t *open, struct error *error)
 {
     const char *token = field_text(challenge, "token");
-    const json_t *published = field_find(json_object_get(call->status, "challenges"), "host", host);
-    bool is_published = strcmp(field_text(published, "token"), token) == 0;
+    const struct kube_acme_challenge *published = KUBE_FIND(call->before->status->challenges, host, host);
+bool is_published = published != NULL && strcmp(published->token, token) == 0;
     if (!is_published)
         call->wait_ms = PUBLISH_MS;
-    else if (!field_true(published, "answered") &&
+    else if (!published->answered &&
              answer_challenge(call, host, challenge, error) < 0)
         return -1;
     (void)json_array_append_new(
@@ -207,11 +209,11 @@ static int take_authorization(struct call *call, const json_t *authorization, js
     buf_printf(&name, "%s%s", field_true(authorization, "wildcard") ? "*." : "",
                field_text(authorization, "identifier.value"));
     const char *host = buf_text(&name);
-    const bool uses_dns = json_list_has(field_at(call->order, "spec.dns01.hosts"), host);
+    const bool uses_dns = model_strings_contain(&call->before->spec->dns01->hosts, host);
     const char *type = uses_dns ? "dns-01" : "http-01";
     const json_t *challenge =
         field_find(json_object_get(authorization, "challenges"), "type", type);
-    if (!json_list_has(call->hosts, host))
+    if (!model_strings_contain(&call->hosts, host))
         return error_set(error, ERROR_DENIED,
                          "the CA sent an authorization for a name that was not ordered");
     if (has_status(authorization, "valid") ||
@@ -234,7 +236,7 @@ static int take_authorization(struct call *call, const json_t *authorization, js
 static int authorize(struct call *call, const json_t *order, struct error *error)
 {
     const json_t *urls = json_object_get(order, "authorizations");
-    if (json_array_size(urls) > json_array_size(call->hosts))
+    if (json_array_size(urls) > call->hosts.count)
         return error_set(error, ERROR_DENIED, "the CA sent more authorizations than names");
     json_auto_t *open = json_array();
     int result = 0;
@@ -262,11 +264,9 @@ static int explain_invalid(struct call *call, const json_t *order, struct error 
 
 static int finalize(struct call *call, const json_t *order, struct error *error)
 {
-    const char *hosts[ACME_HOSTS_MAX];
-    size_t count = acme_list_hosts(call->hosts, hosts);
     struct buf key = BUF_INIT, der = BUF_INIT, csr = BUF_INIT;
     acme_get_data(call->order, "key", &key);
-    int result = call->session.crypto->create_csr(buf_text(&key), hosts, count, &der, error);
+    int result = call->session.crypto->create_csr(buf_text(&key), call->hosts.items, call->hosts.count, &der, error);
     base64url_encode(bytes_of_buf(&der), &csr);
     if (result == 0)
         result = session_send(&call->session, field_text(order, "finalize"),
@@ -281,8 +281,6 @@ static int finalize(struct call *call, const json_t *order, struct error *error)
 static int check_chain(const struct call *call, const char *chain, struct error *error)
 {
     const struct acme_crypto *crypto = call->session.crypto;
-    const char *hosts[ACME_HOSTS_MAX];
-    size_t count = acme_list_hosts(call->hosts, hosts);
     struct validity validity;
     struct buf key = BUF_INIT;
     if (!crypto->read_validity(chain, &validity.begin_wall_ms, &validity.end_wall_ms))
@@ -294,7 +292,7 @@ static int check_chain(const struct call *call, const char *chain, struct error 
         error->code = ERROR_DENIED;
         return -1;
     }
-    if (!crypto->covers(chain, hosts, count))
+    if (!crypto->covers(chain, call->hosts.items, call->hosts.count))
         return error_set(error, ERROR_DENIED, "it lacks a name that was ordered");
     if (validity.end_wall_ms <= now_of(call))
         return error_set(error, ERROR_DENIED, "it has expired");
@@ -313,6 +311,7 @@ static int download(struct call *call, const json_t *order, struct error *error)
     if (json_object_set_new(call->status, "chain", json_string(chain)) != 0)
         return error_set(error, ERROR_CORRUPT, "the CA's certificate is not text");
     (void)json_object_set_new(call->status, "state", json_string(ORDER_ISSUED));
+call->is_issued = true;
     (void)json_object_del(call->status, "challenges");
     call->wait_ms = 0;
     call->session.retry_wall_ms = 0; /* No request follows. */
@@ -321,7 +320,7 @@ static int download(struct call *call, const json_t *order, struct error *error)
 
 static int advance(struct call *call, struct error *error)
 {
-    json_auto_t *order = session_post(&call->session, field_text(call->status, "url"), NULL, error);
+    json_auto_t *order = session_post(&call->session, call->before->status->url, NULL, error);
     int result = 0;
     if (order == NULL)
         result = error_prefix(error, "cannot read the order");
@@ -340,9 +339,9 @@ static int advance(struct call *call, struct error *error)
 
 /* ---- The outcome */
 
-static uint64_t count_up(json_t *status, const char *field)
+static uint64_t count_up(json_t *status, const char *field, int64_t before)
 {
-    uint64_t count = (uint32_t)field_number(status, field, 0) + (uint64_t)1;
+    uint64_t count = (uint32_t)before + (uint64_t)1;
     (void)json_object_set_new(status, field, json_integer((json_int_t)count));
     return count;
 }
@@ -352,7 +351,7 @@ static void set_attempt(struct call *call, const char *field, uint64_t wait_ms)
 {
     wall_ms_t wall_ms = wait_ms > 0 ? now_of(call) + wait_ms : 0;
     (void)json_object_del(call->status, field);
-    order_set_time(call->order, field,
+    order_set_time(call->status, field,
                    wall_ms > call->session.retry_wall_ms ? wall_ms : call->session.retry_wall_ms);
 }
 
@@ -368,10 +367,10 @@ static void record_success(struct call *call)
 static void record_error(struct call *call, uint64_t revision, struct error *error)
 {
     char text[FINGERPRINT_BYTES];
-    uint64_t errors_count = count_up(call->status, "errors");
+    uint64_t errors_count = count_up(call->status, "errors", call->before->status->errors);
     struct backoff backoff = schedule_after_error(errors_count);
     if (error->code == ERROR_DENIED || errors_count >= ERRORS_MAX) {
-        uint64_t failures_count = count_up(call->status, "failures");
+        uint64_t failures_count = count_up(call->status, "failures", call->before->status->failures);
         backoff = schedule_after_failure(failures_count);
         call->status = json_pack("{s:s, s:I, s:O*}", "state", ORDER_FAILED, "failures",
                                  (json_int_t)failures_count, "records",
@@ -387,15 +386,15 @@ static void record_error(struct call *call, uint64_t revision, struct error *err
 
 static int call_authority(struct call *call, struct acme_step *step, struct error *error)
 {
-    call->wait_ms = schedule_poll_ms((uint64_t)field_number(call->status, "polls", 0));
-    int result = session_open(&call->session, field_text(call->status, "accountURL"),
+    call->wait_ms = schedule_poll_ms((uint64_t)call->before->status->polls);
+    int result = session_open(&call->session, call->before->status->account_url,
                               buf_text(&step->email), error);
     if (result == 0)
-        result = field_text(call->status, "url")[0] == '\0'
+        result = call->before->status->url[0] == '\0'
                      ? place(call, step->may_be_placed, error)
                      : advance(call, error);
-    if (result == 0 && order_is(call->order, ORDER_PENDING) &&
-        count_up(call->status, "polls") > POLLS_MAX)
+    if (result == 0 && !call->is_issued &&
+        count_up(call->status, "polls", call->before->status->polls) > POLLS_MAX)
         return error_set(error, ERROR_DENIED, "the CA did not complete the order in time");
     return result;
 }
@@ -404,14 +403,16 @@ static void continue_order(struct acme_step *step, const struct acme_crypto *cry
                            const struct acme_transport *transport)
 {
     struct error error = ERROR_INIT;
-    struct call call = {.session = {.crypto = crypto,
+    KUBE_LOCAL_TREE(acme_order, before, step->object);
+KUBE_LOCAL_TREE(acme_provider, provider, step->provider);
+struct call call = {.session = {.crypto = crypto,
                                     .transport = transport,
                                     .server = buf_text(&step->server),
                                     .key = buf_text(&step->account_key)},
                         .order = step->object,
                         .status = json_object_get(step->object, "status"),
-                        .hosts = field_at(step->object, "spec.hosts"),
-                        .wait_ms = (uint64_t)field_number(step->provider, "propagationSeconds", 0) *
+                        .before = before, .hosts = {before->spec->hosts.items, min_u64(before->spec->hosts.count, ACME_HOSTS_MAX)},
+.wait_ms = (uint64_t)provider->propagation_seconds *
                                    SECOND_MS};
     int result = step->kind == ACME_STEP_PUBLISH ? records_publish(step, transport, &error)
                                                  : call_authority(&call, step, &error);

@@ -11,6 +11,7 @@
 #include "model/validation/name.h"
 #include "service/ingress.h"
 #include "store/quarantine.h"
+#include "store/loops.h"
 
 /* The work of one run: the Services to refresh, and the bytes to decode. A plan costs the size of
  * its Ingress plus PLAN_BYTES. */
@@ -134,14 +135,12 @@ static void mark_ingress(void *context, const char *text)
 }
 
 /* An order has an entry even if its Ingress is gone, so that it gets deleted. */
-static bool mark_order(void *context, const struct store_object *order)
+static void mark_order(struct certificates *certificates, const struct store_object *order)
 {
-    struct acme_subject subject;
-    if (order != NULL && acme_order_subject(order->body, &subject)) {
-        add(context, subject.namespace_name, subject.ingress, subject.secret);
-        mark_in_namespace(context, subject.namespace_name, "", subject.secret);
-    }
-    return true;
+struct acme_subject subject;
+if (!acme_order_subject(order, &subject)) return;
+add(certificates, subject.namespace_name, subject.ingress, subject.secret);
+mark_in_namespace(certificates, subject.namespace_name, "", subject.secret);
 }
 
 void acme_object_changed(struct certificates *certificates, const struct store *store,
@@ -173,7 +172,7 @@ void acme_object_changed(struct certificates *certificates, const struct store *
     else if (role == INGRESS)
         mark_ingress(certificates, key);
     else if (role == ORDER)
-        (void)mark_order(certificates, store_object(store, key));
+        mark_order(certificates, store_object(store, key));
     else if (role == SETTING)
         acme_all_changed(certificates, now_boot_ms);
 }
@@ -194,21 +193,17 @@ void acme_members_changed(struct certificates *certificates, boot_ms_t now_boot_
     certificates->due_boot_ms = now_boot_ms;
 }
 
-static bool visit_ingress(void *context, const struct store_object *object)
-{
-    mark_ingress(context, object->key);
-    return true;
-}
+
 
 static void list_all(struct certificates *certificates, const struct store *store)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    store_each_object(store, model_key_prefix(&model_kind_ingress, NULL, prefix), visit_ingress,
-                      certificates);
-    store_each_object(store, model_gateway_kinds[MODEL_GATEWAY].key_prefix, visit_ingress,
-                      certificates);
-    store_each_object(store, model_key_prefix(&model_kind_acmeorder, NULL, prefix), mark_order,
-                      certificates);
+    STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_ingress, NULL, prefix))
+mark_ingress(certificates, object->key);
+    STORE_OBJECTS_FOREACH (object, store, model_gateway_kinds[MODEL_GATEWAY].key_prefix)
+mark_ingress(certificates, object->key);
+    STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_acmeorder, NULL, prefix))
+mark_order(certificates, object);
 }
 
 /* Marks the entries whose step has been waiting for a coordinator that this node now replaces. */

@@ -7,8 +7,6 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "records.h"
 #include "service/ingress.h"
@@ -101,7 +99,8 @@ static bool read_issuer(const struct acme_node *node, const char *name, struct d
     const struct store_object *object = store_object(node->view->store, text);
     if (object == NULL)
         return false;
-    demand->issuer = slice_parse(slice_member(object->body, "spec"));
+    demand->issuer = KUBE_OF(acme_issuer, object)->spec;
+demand->server = demand->issuer->server;
     demand->issuer_owner = model_owner_reference(&key, object->uid);
     demand->revision = hash64_pair(demand->revision, object->version.hlc);
     return true;
@@ -119,18 +118,10 @@ static void choose_issuer(const struct acme_node *node, struct demand *demand)
                         "Ingress's annotation, or one named " DEFAULT_ISSUER);
         return;
     }
-    demand->issuer = json_pack("{s:s}", "server",
-                               strstr(name, "staging") != NULL ? MODEL_ACME_LETS_ENCRYPT_STAGING
-                                                               : MODEL_ACME_LETS_ENCRYPT);
+    demand->server = strstr(name, "staging") != NULL ? MODEL_ACME_LETS_ENCRYPT_STAGING : MODEL_ACME_LETS_ENCRYPT;
 }
 
-/* An issuer gets a new account when its server changes, or when it is created again. */
-static void name_account(struct demand *demand)
-{
-    const char *server = field_text(demand->issuer, "server");
-    const char *uid = field_text(demand->issuer_owner, "uid");
-    (void)acme_hex(hash64(server, strlen(server), hash64(uid, strlen(uid), 0)), demand->account);
-}
+
 
 /* ---- The Ingress */
 
@@ -142,10 +133,13 @@ static void check(const struct acme_node *node, const struct acme_subject *subje
     if (check_hosts(node->services, subject->namespace_name, demand->hosts, &demand->error) == 0)
         choose_issuer(node, demand);
     if (demand->error.code == ERROR_NONE)
-        (void)records_authorize(node->services, subject->namespace_name, demand->issuer,
+        (void)records_authorize(node->services, subject->namespace_name, demand->issuer->dns01,
                                 demand->hosts, &demand->dns01, &demand->error);
-    (void)json_object_set(demand->dns01, "issuer", json_object_get(demand->issuer_owner, "name"));
-    name_account(demand);
+    KUBE_LOCAL_TREE(owner_reference, owner, demand->issuer_owner);
+(void)json_object_set_new(demand->dns01, "issuer", json_string(owner->name));
+/* An issuer gets a new account when its server changes, or when it is created again. */
+const uint64_t seed = hash64(owner->uid, strlen(owner->uid), 0);
+(void)acme_hex(hash64(demand->server, strlen(demand->server), seed), demand->account);
 }
 
 void demand_read(const struct acme_node *node, const struct acme_subject *subject,
@@ -155,7 +149,7 @@ void demand_read(const struct acme_node *node, const struct acme_subject *subjec
     struct model_ingress ingress;
     struct arena arena;
     struct demand *demand = ret_demand;
-    *demand = (struct demand){.hosts = json_array()};
+    *demand = (struct demand){.hosts = json_array(), .issuer = &kube_acme_issuer_spec_unset, .server = ""};
     const struct store_object *object =
         model_ingress_key(subject->namespace_name, subject->ingress, text)
             ? store_object(node->view->store, text)
@@ -167,9 +161,7 @@ void demand_read(const struct acme_node *node, const struct acme_subject *subjec
     demand->is_served = collect_hosts(&ingress, subject->secret, demand->hosts);
     model_ingress_fini(&ingress);
     arena_fini(&arena);
-    demand->annotations =
-        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "annotations"));
-    demand->request = model_acme_request_of(demand->annotations);
+    demand->request = model_acme_request_of(&KUBE_METADATA(object)->annotations);
     demand->revision = object->version.hlc;
     demand->is_requested = demand->is_served && demand->request.issuer != NULL;
     if (demand->is_requested)
@@ -190,7 +182,5 @@ void demand_fini(struct demand *demand)
 {
     json_decref(demand->dns01);
     json_decref(demand->hosts);
-    json_decref(demand->issuer);
     json_decref(demand->issuer_owner);
-    json_decref(demand->annotations);
 }

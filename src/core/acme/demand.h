@@ -13,11 +13,11 @@ struct demand {
     /* The name of the "issuer", and the "hosts" that DNS-01 validates. NULL if there are none. */
     json_t *dns01;
     struct model_acme_request request;
-    json_t *issuer;                  /* The spec of the ACMEIssuer. */
+    const struct kube_acme_issuer_spec *issuer; /* Unset for the built-in issuer. */
+const char *server;
     json_t *issuer_owner;            /* An owner reference to it; NULL for the built-in issuer. */
     char account[FINGERPRINT_BYTES]; /* The name of the issuer's ACMEAccount. */
     uint64_t revision;               /* Changes with the Ingress and the issuer. */
-    json_t *annotations;
 };
 
 void demand_read(const struct acme_node *node, const struct acme_subject *subject,

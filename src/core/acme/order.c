@@ -7,16 +7,13 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
-#include "model/encoding/json_slice.h"
-#include "model/units/timestamp.h"
 #include "model/validation/canonical.h"
 #include "model/validation/name.h"
 #include "schedule.h"
 #include "service/ingress.h"
+#include "model/patch/patch.h"
 
 /* ---- Values */
 
@@ -39,27 +36,23 @@ json_t *acme_message(struct error *error)
     return json_string(error->message);
 }
 
-size_t acme_list_hosts(const json_t *hosts, const char *ret_names[static ACME_HOSTS_MAX])
+void acme_patch(json_t *object, json_t *patch)
 {
-    size_t count = 0;
-    for (; count < json_array_size(hosts) && count < ACME_HOSTS_MAX; count++)
-        ret_names[count] = json_text(json_array_get(hosts, count));
-    return count;
+(void)model_patch_merge(object, patch, &ERROR_INIT);
+json_decref(patch);
 }
 
 void acme_get_data(const json_t *object, const char *name, struct buf *value)
 {
-    base64_decode(json_text(json_object_get(json_object_get(object, "data"), name)), value);
+KUBE_LOCAL_TREE(secret, secret, object);
+base64_decode(model_pairs_text(&secret->data, name), value);
 }
 
 void acme_set_data(json_t *object, const char *name, const char *value)
 {
     struct buf encoded = BUF_INIT;
     base64_encode(bytes_of_string(value), &encoded);
-    if (json_object_get(object, "data") == NULL)
-        (void)json_object_set_new(object, "data", json_object());
-    (void)json_object_set_new(json_object_get(object, "data"), name,
-                              json_string(buf_text(&encoded)));
+    acme_patch(object, json_pack("{s:{s:s}}", "data", name, buf_text(&encoded)));
     acme_wipe(&encoded);
 }
 
@@ -100,48 +93,45 @@ json_t *order_new(const struct acme_subject *subject, const char *account, json_
                      subject->ingress, "account", account, "hosts", hosts, "dns01", dns01);
 }
 
-bool acme_order_subject(struct bytes body, struct acme_subject *ret_subject)
+bool acme_order_subject(const struct store_object *order, struct acme_subject *ret_subject)
 {
-    char secret[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct bytes spec = slice_member(body, "spec");
-    (void)slice_text(slice_member(spec, "secret"), secret, sizeof(secret));
-    const char *slash = strchr(secret, '/');
-    if (slash == NULL)
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+const struct kube_acme_order_spec *spec = KUBE_OF(acme_order, order)->spec;
+const char *secret = spec->secret, *slash = strchr(secret, '/');
+if (slash == NULL || strlen(secret) >= sizeof(key) || strlen(spec->ingress) >= sizeof(ret_subject->ingress))
         return false;
     (void)snprintf(ret_subject->namespace_name, sizeof(ret_subject->namespace_name), "%.*s",
                    (int)(slash - secret), secret);
     (void)snprintf(ret_subject->secret, sizeof(ret_subject->secret), "%s", slash + 1);
-    return slice_text(slice_member(spec, "ingress"), ret_subject->ingress,
-                      sizeof(ret_subject->ingress)) &&
+    (void)snprintf(ret_subject->ingress, sizeof(ret_subject->ingress), "%s", spec->ingress);
+return
            model_is_namespace_name(ret_subject->namespace_name) &&
            model_may_be_name(&model_kind_secret, ret_subject->secret) &&
-           model_ingress_key(ret_subject->namespace_name, ret_subject->ingress, secret);
+           model_ingress_key(ret_subject->namespace_name, ret_subject->ingress, key);
 }
 
-bool order_is(const json_t *order, const char *state)
+bool order_is(const struct kube_acme_order *order, const char *state)
 {
-    return strcmp(field_text(order, "status.state"), state) == 0;
+    return strcmp(order->status->state, state) == 0;
 }
 
-wall_ms_t order_time(const json_t *order, const char *field, wall_ms_t now_wall_ms)
+wall_ms_t order_time(wall_ms_t wall_ms, wall_ms_t now_wall_ms)
 {
-    wall_ms_t wall_ms = 0;
-    bool is_set = timestamp_parse(field_text(json_object_get(order, "status"), field), &wall_ms);
-    return is_set && wall_ms <= now_wall_ms + WEEK_MS + DAY_MS ? wall_ms : 0;
+    return wall_ms <= now_wall_ms + WEEK_MS + DAY_MS ? wall_ms : 0;
 }
 
-void order_set_time(json_t *order, const char *field, wall_ms_t wall_ms)
+void order_set_time(json_t *status, const char *field, wall_ms_t wall_ms)
 {
-    field_set_time(json_object_get(order, "status"), field,
+    field_set_time(status, field,
                    (wall_ms + SECOND_MS - 1) / SECOND_MS * SECOND_MS);
 }
 
-wall_ms_t order_next_attempt(const json_t *order, uint64_t revision, wall_ms_t now_wall_ms)
+wall_ms_t order_next_attempt(const struct kube_acme_order_status *status, uint64_t revision, wall_ms_t now_wall_ms)
 {
     char current[FINGERPRINT_BYTES];
-    const char *failed = field_text(order, "status.revision");
+    const char *failed = status->revision;
     bool was_edited = failed[0] != '\0' && strcmp(failed, acme_hex(revision, current)) != 0;
-    return order_time(order, was_edited ? "earliestAttempt" : "nextAttempt", now_wall_ms);
+    return order_time(was_edited ? status->earliest_attempt_wall_ms : status->next_attempt_wall_ms, now_wall_ms);
 }
 
 void acme_each_challenge(const struct store *store, const struct services *services,
@@ -149,18 +139,12 @@ void acme_each_challenge(const struct store *store, const struct services *servi
                          acme_challenge_visit *visit, void *context)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *object =
-        store_object(store, acme_order_key(namespace_name, secret, key));
-    if (object == NULL)
-        return;
-    json_auto_t *order = model_body_parse(object->body);
-    const json_t *challenges = strcmp(field_text(order, "spec.ingress"), ingress) == 0
-                                   ? field_at(order, "status.challenges")
-                                   : NULL;
-    for (size_t i = 0; i < json_array_size(challenges) && i < ACME_HOSTS_MAX; i++) {
-        const json_t *challenge = json_array_get(challenges, i);
-        const char *host = field_text(challenge, "host"), *token = field_text(challenge, "token");
-        const char *response = field_text(challenge, "keyAuthorization");
+    const struct kube_acme_order *order = KUBE_OF(acme_order, store_object(store, acme_order_key(namespace_name, secret, key)));
+if (strcmp(order->spec->ingress, ingress) != 0) return;
+for (size_t i = 0; i < order->status->challenges.count && i < ACME_HOSTS_MAX; i++) {
+const struct kube_acme_challenge *challenge = order->status->challenges.items[i];
+const char *host = challenge->host, *token = challenge->token;
+const char *response = challenge->key_authorization;
         const char *owner = services_host_owner(services, host);
         if (owner != NULL && strcmp(owner, namespace_name) == 0 &&
             strlen(token) <= ACME_TOKEN_BYTES_MAX && strlen(response) <= 2 * ACME_TOKEN_BYTES_MAX)

@@ -6,12 +6,12 @@
 #include "base/base64.h"
 #include "base/hash.h"
 #include "base/json_text.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
 #include "planner.h"
 #include "records.h"
 #include "store/quarantine.h"
+#include "model/encoding/json_slice.h"
 
 /* The longest wait, which bounds the effect of a clock change. */
 #define IDLE_MS (10 * MINUTE_MS)
@@ -59,11 +59,13 @@ bool planner_acts_on(struct planner *planner, const struct stored *target)
 
 bool planner_order_fits(const struct planner *planner)
 {
-    const json_t *spec = json_object_get(planner->order.json, "spec");
-    const json_t *dns01 = json_object_get(spec, "dns01");
-    return json_equal(json_object_get(spec, "hosts"), planner->demand.hosts) &&
-           (dns01 == planner->demand.dns01 || json_equal(dns01, planner->demand.dns01)) &&
-           strcmp(field_text(spec, "account"), planner->demand.account) == 0;
+const struct kube_acme_order_spec *spec = planner->ordered->spec;
+const struct demand *demand = &planner->demand;
+json_auto_t *dns01 = slice_parse(spec->dns01->json);
+size_t count = 0;
+KUBE_FOREACH (host, spec->hosts)
+if (strcmp(host, json_text(json_array_get(demand->hosts, count++))) != 0) return false;
+return count == json_array_size(demand->hosts) && (dns01 == demand->dns01 || json_equal(dns01, demand->dns01)) && strcmp(spec->account, demand->account) == 0;
 }
 
 /* Reads and decrypts the object whose key is set. */
@@ -79,8 +81,10 @@ static void read_stored(struct planner *planner, struct stored *stored)
         return;
     stored->hlc = object->version.hlc;
     stored->json = model_body_parse(object->body);
-    if (host->open == NULL || host->open(host->context, stored->key, stored->json, &error) == 0)
-        return;
+    if (host->open == NULL || host->open(host->context, stored->key, stored->json, &error) == 0) {
+stored->object = object;
+return;
+}
     planner->unreadable = error;
     json_decref(stored->json);
     stored->json = NULL;
@@ -99,17 +103,18 @@ static void read_named(struct planner *planner, enum model_kind kind, const char
 }
 
 /* Reads the issuer's settings for DNS-01 and their Secret. Returns false if either is missing. */
-static bool read_provider(struct planner *planner, const json_t *issuer)
+static bool read_provider(struct planner *planner, const struct kube_acme_dns01 *dns01)
 {
-    const char *name = field_text(issuer, "dns01.secretName");
+    const char *name = dns01->secret_name;
     if (name[0] != '\0')
         read_named(planner, MODEL_KIND_SECRET, MODEL_ACME_SECRETS_NAMESPACE, name,
                    &planner->credentials);
     if (name[0] != '\0' && planner->credentials.json == NULL)
         return false;
-    planner->provider = json_copy(json_object_get(issuer, "dns01"));
+    KUBE_LOCAL_TREE(acme_provider, credentials, planner->credentials.json);
+planner->provider = slice_parse(dns01->json);
     (void)json_object_del(planner->provider, "domains");
-    (void)json_object_set(planner->provider, "data", field_at(planner->credentials.json, "data"));
+    (void)json_object_set_new(planner->provider, "data", slice_parse(credentials->data->json));
     planner->demand.revision = hash64_pair(planner->demand.revision, planner->credentials.hlc);
     return planner->provider != NULL;
 }
@@ -148,7 +153,7 @@ static void watch_expiry(struct planner *planner)
 
 static const char *secret_annotation(const struct planner *planner, const char *name)
 {
-    return json_text(json_object_get(field_at(planner->secret.json, "metadata.annotations"), name));
+    return model_pairs_text(&KUBE_METADATA(planner->secret.object)->annotations, name);
 }
 
 static bool may_write_secret(const struct planner *planner)
@@ -156,7 +161,7 @@ static bool may_write_secret(const struct planner *planner)
     return planner->secret.json == NULL ||
            (strcmp(secret_annotation(planner, MODEL_ANNOTATION_ACME_FINGERPRINT),
                    planner->fingerprint) == 0 &&
-            !field_true(planner->secret.json, "immutable"));
+            !KUBE_OF(secret, planner->secret.object)->immutable);
 }
 
 /* Returns true if the certificate is from another CA than the one that is wanted. A private CA's
@@ -167,26 +172,27 @@ static bool has_other_issuer(const struct planner *planner)
     if (planner->demand.issuer_owner == NULL && strcmp(server, MODEL_ACME_LETS_ENCRYPT) != 0 &&
         strcmp(server, MODEL_ACME_LETS_ENCRYPT_STAGING) != 0)
         return false;
-    return strcmp(server, field_text(planner->demand.issuer, "server")) != 0;
+    return strcmp(server, planner->demand.server) != 0;
 }
 
 /* Returns when the Secret needs a new certificate. */
 static wall_ms_t due_time(const struct planner *planner)
 {
-    const json_t *order = planner->order.json;
+    const struct kube_acme_order *order = planner->ordered;
     const char *hosts[ACME_HOSTS_MAX];
-    size_t count = acme_list_hosts(planner->demand.hosts, hosts);
+    size_t count = 0;
+for (; count < json_array_size(planner->demand.hosts) && count < ACME_HOSTS_MAX; count++) hosts[count] = json_text(json_array_get(planner->demand.hosts, count));
     if (planner->validity.end_wall_ms == 0 || has_other_issuer(planner) ||
         !planner->node->host->crypto->covers(buf_text(&planner->chain), hosts, count))
         return 0;
     /* A node whose clock is behind must not abandon a renewal that its predecessor began. */
     if (planner_order_fits(planner) &&
-        strcmp(field_text(order, "status.replaces"), planner->fingerprint) == 0)
+        strcmp(order->status->replaces, planner->fingerprint) == 0)
         return 0;
     wall_ms_t due_wall_ms = schedule_renewal(planner->validity, &planner->demand.request);
     wall_ms_t renewable_wall_ms = 0;
-    if (strcmp(field_text(order, "status.fingerprint"), planner->fingerprint) == 0)
-        (void)timestamp_parse(field_text(order, "status.renewable"), &renewable_wall_ms);
+    if (strcmp(order->status->fingerprint, planner->fingerprint) == 0)
+        renewable_wall_ms = order->status->renewable_wall_ms;
     return due_wall_ms > renewable_wall_ms ? due_wall_ms : renewable_wall_ms;
 }
 
@@ -194,19 +200,16 @@ static wall_ms_t due_time(const struct planner *planner)
 static void install(struct planner *planner, wall_ms_t end_wall_ms)
 {
     const struct acme_subject *subject = planner->subject;
-    const char *chain = field_text(planner->order.json, "status.chain");
+    const char *chain = planner->ordered->status->chain;
     char fingerprint[FINGERPRINT_BYTES], time[TIMESTAMP_TEXT_BYTES_MAX];
     struct buf key = BUF_INIT;
     if (planner->secret.json == NULL)
         planner->secret.json =
-            json_pack("{s:s, s:s, s:s, s:{s:s, s:s, s:{}}}", "apiVersion", "v1", "kind", "Secret",
+            json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "apiVersion", "v1", "kind", "Secret",
                       "type", "kubernetes.io/tls", "metadata", "namespace", subject->namespace_name,
-                      "name", subject->secret, "annotations");
-    json_t *secret = planner->secret.json, *annotations = field_at(secret, "metadata.annotations");
-    (void)json_object_set_new(annotations, MODEL_ANNOTATION_ACME_SERVER,
-                              json_string(field_text(planner->demand.issuer, "server")));
-    (void)json_object_set_new(annotations, MODEL_ANNOTATION_ACME_FINGERPRINT,
-                              json_string(acme_fingerprint(chain, fingerprint)));
+                      "name", subject->secret);
+    json_t *secret = planner->secret.json;
+acme_patch(secret, json_pack("{s:{s:{s:s, s:s}}}", "metadata", "annotations", MODEL_ANNOTATION_ACME_SERVER, planner->demand.server, MODEL_ANNOTATION_ACME_FINGERPRINT, acme_fingerprint(chain, fingerprint)));
     acme_get_data(planner->order.json, "key", &key);
     acme_set_data(secret, "tls.key", buf_text(&key));
     acme_set_data(secret, "tls.crt", chain);
@@ -221,7 +224,7 @@ static void install(struct planner *planner, wall_ms_t end_wall_ms)
 
 static bool is_own_order(const struct planner *planner)
 {
-    return strcmp(field_text(planner->order.json, "spec.ingress"), planner->subject->ingress) == 0;
+    return strcmp(planner->ordered->spec->ingress, planner->subject->ingress) == 0;
 }
 
 /* Records that the Secret has a good certificate, which also removes the order's key. */
@@ -231,20 +234,20 @@ static void settle(struct planner *planner, bool is_installed)
               end_wall_ms = planner->validity.end_wall_ms;
     if (!planner_acts_on(planner, &planner->order))
         return;
-    const json_t *old = json_object_get(planner->order.json, "status");
+    const struct kube_acme_order_status *old = planner->ordered->status;
     json_auto_t *order = order_new(planner->subject, planner->demand.account, planner->demand.hosts,
                                    planner->demand.dns01);
     /* What a certificate has earned outlasts a new account, a new Ingress and fewer hosts. */
     json_t *status =
-        strcmp(field_text(old, "fingerprint"), planner->fingerprint) == 0
-            ? json_deep_copy(old)
+        strcmp(old->fingerprint, planner->fingerprint) == 0
+            ? slice_parse(old->json)
             : json_pack("{s:s, s:s}", "state", ORDER_VALID, "fingerprint", planner->fingerprint);
     (void)json_object_set_new(order, "status", status);
     /* A tenant can forge the Secret's annotations, so only an issued certificate earns a free
      * renewal. That waits for a third of the remaining time, even if the CA has backdated it. */
     if (is_installed && planner_order_fits(planner) && end_wall_ms > now_wall_ms) {
-        order_set_time(order, "renewable", now_wall_ms + (end_wall_ms - now_wall_ms) / 3);
-        (void)json_object_set(status, "server", json_object_get(planner->demand.issuer, "server"));
+        order_set_time(status, "renewable", now_wall_ms + (end_wall_ms - now_wall_ms) / 3);
+        (void)json_object_set_new(status, "server", json_string(planner->demand.server));
     }
     plan_write(planner->plan, order);
 }
@@ -252,20 +255,19 @@ static void settle(struct planner *planner, bool is_installed)
 static void call(struct planner *planner)
 {
     struct acme_step *step = &planner->plan->step;
-    const json_t *issuer = planner->demand.issuer;
+    const struct kube_acme_issuer_spec *issuer = planner->demand.issuer;
     planner->plan->action = ACME_CALL;
-    if (field_find(field_at(planner->order.json, "status.records"), "state", RECORD_WANTED)) {
+    if (KUBE_FIND(planner->ordered->status->records, state, RECORD_WANTED) != NULL) {
         step->kind = ACME_STEP_PUBLISH;
         step->provider = json_incref(planner->provider);
     } else {
-        buf_append_text(&step->server, field_text(issuer, "server"));
-        buf_append_text(&step->email, field_text(issuer, "email"));
-        base64_decode(field_text(issuer, "caBundle"), &step->ca_bundle);
+        buf_append_text(&step->server, planner->demand.server);
+        buf_append_text(&step->email, issuer->email);
+        base64_decode(issuer->ca_bundle, &step->ca_bundle);
         acme_get_data(planner->account.json, "key", &step->account_key);
     }
     step->object = json_deep_copy(planner->order.json);
-    (void)json_object_set_new(json_object_get(step->object, "spec"), "ingress",
-                              json_string(planner->subject->ingress));
+    acme_patch(step->object, json_pack("{s:{s:s}}", "spec", "ingress", planner->subject->ingress));
     step->revision = planner->demand.revision;
     step->may_be_placed = planner->progress != ACME_RECORDED;
 }
@@ -274,11 +276,11 @@ static void call(struct planner *planner)
 static bool is_waiting(struct planner *planner)
 {
     char time[TIMESTAMP_TEXT_BYTES_MAX];
-    const json_t *order = planner->order.json;
-    const char *message = field_text(order, "status.message");
+    const struct kube_acme_order *order = planner->ordered;
+    const char *message = order->status->message;
     wall_ms_t now_wall_ms = planner->node->view->now.wall_ms;
-    wall_ms_t next_wall_ms = order_next_attempt(order, planner->demand.revision, now_wall_ms);
-    if (field_at(order, "status.revision") != NULL)
+    wall_ms_t next_wall_ms = order_next_attempt(order->status, planner->demand.revision, now_wall_ms);
+    if (order->status->revision[0] != '\0')
         planner_report(planner, "%s; the next attempt is at %s", message,
                        timestamp_format(next_wall_ms, time));
     else if (message[0] != '\0')
@@ -291,14 +293,14 @@ static bool is_waiting(struct planner *planner)
 
 static void obtain(struct planner *planner)
 {
-    const json_t *order = planner_order_fits(planner) ? planner->order.json : NULL;
+    const struct kube_acme_order *order = planner_order_fits(planner) ? planner->ordered : &kube_acme_order_unset;
     struct validity issued = {0};
     planner->plan->is_ordering = true;
-    if (order != NULL && is_waiting(planner))
+    if (order->is_set && is_waiting(planner))
         return;
     if (order_is(order, ORDER_ISSUED))
         (void)planner->node->host->crypto->read_validity(
-            field_text(order, "status.chain"), &issued.begin_wall_ms, &issued.end_wall_ms);
+            order->status->chain, &issued.begin_wall_ms, &issued.end_wall_ms);
     if (issued.end_wall_ms > planner->node->view->now.wall_ms) {
         if (planner_acts_on(planner, &planner->secret))
             install(planner, issued.end_wall_ms);
@@ -312,11 +314,11 @@ static void obtain(struct planner *planner)
 
 static void maintain(struct planner *planner)
 {
-    const json_t *order = planner->order.json;
+    const struct kube_acme_order *order = planner->ordered;
     char issued[FINGERPRINT_BYTES];
     wall_ms_t due_wall_ms = due_time(planner);
     bool is_installed = order_is(order, ORDER_ISSUED) &&
-                        strcmp(acme_fingerprint(field_text(order, "status.chain"), issued),
+                        strcmp(acme_fingerprint(order->status->chain, issued),
                                planner->fingerprint) == 0;
     if (!is_installed && planner->node->view->now.wall_ms >= due_wall_ms) {
         obtain(planner);
@@ -329,8 +331,8 @@ static void maintain(struct planner *planner)
 
 static bool has_stale_records(const struct planner *planner)
 {
-    const json_t *order = planner->order.json;
-    return json_array_size(field_at(order, "status.records")) > 0 && is_own_order(planner) &&
+    const struct kube_acme_order *order = planner->ordered;
+    return order->status->records.count > 0 && is_own_order(planner) &&
            !(order_is(order, ORDER_PENDING) && demand_is_valid(&planner->demand) &&
              planner_order_fits(planner));
 }
@@ -339,12 +341,12 @@ static bool has_stale_records(const struct planner *planner)
 static void withdraw_records(struct planner *planner)
 {
     struct stored issuer = {.json = NULL};
-    planner->plan->is_ordering = order_is(planner->order.json, ORDER_ISSUED);
+    planner->plan->is_ordering = order_is(planner->ordered, ORDER_ISSUED);
     if (!planner_acts_on(planner, &planner->order))
         return;
     read_named(planner, MODEL_KIND_ACMEISSUER, "",
-               field_text(planner->order.json, "spec.dns01.issuer"), &issuer);
-    (void)read_provider(planner, json_object_get(issuer.json, "spec"));
+               planner->ordered->spec->dns01->issuer, &issuer);
+    (void)read_provider(planner, KUBE_OF(acme_issuer, issuer.object)->spec->dns01);
     json_decref(issuer.json);
     planner->plan->action = ACME_CALL;
     planner->plan->step = (struct acme_step){.kind = ACME_STEP_WITHDRAW,
@@ -359,7 +361,7 @@ static void release(struct planner *planner)
     if (!is_own_order(planner))
         return;
     wall_ms_t unused_wall_ms = (planner->order.hlc >> HLC_COUNTER_BITS) + UNUSED_MS;
-    wall_ms_t next_wall_ms = order_time(planner->order.json, "nextAttempt", now_wall_ms);
+    wall_ms_t next_wall_ms = order_time(planner->ordered->status->next_attempt_wall_ms, now_wall_ms);
     wall_ms_t end_wall_ms = unused_wall_ms > next_wall_ms ? unused_wall_ms : next_wall_ms;
     if (now_wall_ms < end_wall_ms) {
         planner_wake(planner, end_wall_ms);
@@ -377,7 +379,7 @@ static bool is_left_to_other(struct planner *planner)
     if (planner->order.json == NULL || is_own_order(planner))
         return false;
     (void)snprintf(other.ingress, sizeof(other.ingress), "%s",
-                   field_text(planner->order.json, "spec.ingress"));
+                   planner->ordered->spec->ingress);
     demand_read(planner->node, &other, &demand);
     bool is_taken = demand_is_valid(&demand);
     for (size_t i = 0; i < json_array_size(planner->demand.hosts) && is_taken; i++) {
@@ -401,14 +403,14 @@ static bool is_allowed(struct planner *planner)
     }
     read_named(planner, MODEL_KIND_ACMEACCOUNT, "", planner->demand.account, &planner->account);
     bool lacks_provider =
-        planner->demand.dns01 != NULL && !read_provider(planner, planner->demand.issuer);
+        planner->demand.dns01 != NULL && !read_provider(planner, planner->demand.issuer->dns01);
     if (planner->unreadable.code != ERROR_NONE)
         planner_report(planner, "%s", planner->unreadable.message);
     else if (lacks_provider)
         planner_report(planner,
                        "an administrator must create the Secret %s in " MODEL_ACME_SECRETS_NAMESPACE
                        ", which the ACMEIssuer names",
-                       field_text(planner->demand.issuer, "dns01.secretName"));
+                       planner->demand.issuer->dns01->secret_name);
     else if (!may_write_secret(planner))
         planner_report(planner, "the Secret was created or changed by someone else; delete it, or "
                                 "remove the annotation that requests the certificate");
@@ -429,6 +431,7 @@ void acme_plan(const struct acme_node *node, const struct acme_subject *subject,
             node->view->coordinator(node->view->context, planner.order.key) == node->id};
     demand_read(node, subject, &planner.demand);
     read_stored(&planner, &planner.order);
+planner.ordered = KUBE_OF(acme_order, planner.order.object);
     if (planner.demand.is_served) {
         read_certificate(&planner);
         watch_expiry(&planner);

@@ -8,7 +8,8 @@
 struct stored {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *json; /* Decrypted; NULL if the object does not exist or cannot be read. */
-    uint64_t hlc; /* Its version, or 0. */
+    const struct store_object *object; /* NULL in the same cases. */
+uint64_t hlc; /* Its version, or 0. */
 };
 
 struct planner {
@@ -18,7 +19,8 @@ struct planner {
     struct acme_plan *plan;
     struct demand demand;
     struct stored secret, order, account;
-    struct stored credentials; /* The Secret of the DNS provider. */
+    const struct kube_acme_order *ordered; /* `order`, decoded. */
+struct stored credentials; /* The Secret of the DNS provider. */
     struct error unreadable;   /* Set if one of these exists but cannot be read. */
     json_t *provider;          /* See `struct acme_step`. */
     /* The Secret's certificate. */

@@ -3,45 +3,44 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/json_list.h"
-#include "model/encoding/json_field.h"
 #include "service/ingress.h"
+#include "base/json_text.h"
+#include "model/encoding/json_slice.h"
 
 /* ---- Permissions */
 
 /* Returns the longest of the domains that is the host or one of its ancestors, or NULL. */
-static const json_t *find_domain(const json_t *domains, const char *host)
+static const struct kube_acme_domain *find_domain(const struct kube_acme_dns01 *dns01, const char *host)
 {
-    const json_t *domain = field_find(domains, "name", host);
+    const struct kube_acme_domain *domain = KUBE_FIND(dns01->domains, name, host);
     while (domain == NULL && (host = strchr(host, '.')) != NULL)
-        domain = field_find(domains, "name", ++host);
+        domain = KUBE_FIND(dns01->domains, name, ++host);
     return domain;
 }
 
-static bool is_granted(const json_t *domain, const char *namespace_name)
+static bool is_granted(const struct kube_acme_domain *domain, const char *namespace_name)
 {
-    const json_t *namespaces = json_object_get(domain, "namespaces");
-    return json_list_has(namespaces, namespace_name) || json_list_has(namespaces, "*");
+    return model_strings_contain(&domain->namespaces, namespace_name) || model_strings_contain(&domain->namespaces, "*");
 }
 
-static int fail_without_grant(const json_t *domain, const char *host, struct error *error)
+static int fail_without_grant(const struct kube_acme_domain *domain, const char *host, struct error *error)
 {
     return error_set(
         error, ERROR_DENIED,
         "%s needs the domain %s, which the ACMEIssuer does not grant to this namespace", host,
-        field_text(domain, "name"));
+        domain->name);
 }
 
 /* The key of a wildcard must not be valid for a name that is someone else's. */
 static int check_wildcard(const struct services *services, const char *namespace_name,
-                          const json_t *domains, const char *wildcard, struct error *error)
+                          const struct kube_acme_dns01 *dns01, const char *wildcard, struct error *error)
 {
     const char *foreign = services_foreign_host_under(services, wildcard, namespace_name);
     if (foreign != NULL)
         return error_set(error, ERROR_DENIED, "%s covers %s, which belongs to the namespace %s",
                          wildcard, foreign, services_host_owner(services, foreign));
-    JSON_ARRAY_FOREACH (domain, domains)
-        if (ingress_wildcard_covers(wildcard, field_text(domain, "name")) &&
+    KUBE_FOREACH (domain, dns01->domains)
+        if (ingress_wildcard_covers(wildcard, domain->name) &&
             !is_granted(domain, namespace_name))
             return fail_without_grant(domain, wildcard, error);
     return 0;
@@ -50,14 +49,13 @@ static int check_wildcard(const struct services *services, const char *namespace
 /* A host in another namespace's domain does not fall back to HTTP-01, because the CA may remember
  * that the account has validated it, and would not validate it again. */
 int records_authorize(const struct services *services, const char *namespace_name,
-                      const json_t *issuer, const json_t *hosts, json_t **ret_dns01,
+                      const struct kube_acme_dns01 *dns01, const json_t *hosts, json_t **ret_dns01,
                       struct error *error)
 {
-    const json_t *domains = field_at(issuer, "dns01.domains");
     json_auto_t *granted = json_array();
     JSON_ARRAY_FOREACH (item, hosts) {
         const char *host = json_text(item);
-        const json_t *domain = find_domain(domains, host);
+        const struct kube_acme_domain *domain = find_domain(dns01, host);
         if (domain == NULL && host[0] == '*')
             return error_set(error, ERROR_UNSUPPORTED,
                              "HTTP-01 cannot validate the wildcard %s; list the hosts instead, or "
@@ -67,7 +65,7 @@ int records_authorize(const struct services *services, const char *namespace_nam
             continue;
         if (!is_granted(domain, namespace_name))
             return fail_without_grant(domain, host, error);
-        if (host[0] == '*' && check_wildcard(services, namespace_name, domains, host, error) < 0)
+        if (host[0] == '*' && check_wildcard(services, namespace_name, dns01, host, error) < 0)
             return -1;
         (void)json_array_append(granted, item);
     }
@@ -79,13 +77,13 @@ int records_authorize(const struct services *services, const char *namespace_nam
 /* ---- Changes */
 
 static int change_record(const struct acme_step *step, const struct acme_transport *transport,
-                         const json_t *record, struct error *error)
+                         const struct kube_acme_challenge *record, struct error *error)
 {
-    const char *host = field_text(record, "host");
+    const char *host = record->host;
     const bool adds = step->kind == ACME_STEP_PUBLISH;
     buf_auto_t name = BUF_INIT;
     buf_printf(&name, "_acme-challenge.%s", host + (host[0] == '*' ? strlen("*.") : 0));
-    const struct acme_record change = {buf_text(&name), field_text(record, "keyAuthorization"),
+    const struct acme_record change = {buf_text(&name), record->key_authorization,
                                        adds};
     if (step->provider == NULL)
         (void)error_set(error, ERROR_NOT_FOUND, "the ACMEIssuer or its Secret is gone");
@@ -99,22 +97,26 @@ static int change_record(const struct acme_step *step, const struct acme_transpo
 int records_publish(const struct acme_step *step, const struct acme_transport *transport,
                     struct error *error)
 {
-    JSON_ARRAY_FOREACH (record, field_at(step->object, "status.records")) {
-        if (strcmp(field_text(record, "state"), RECORD_WANTED) != 0)
-            continue;
-        if (change_record(step, transport, record, error) < 0)
-            return -1;
-        (void)json_object_set_new(record, "state", json_string(RECORD_PUBLISHED));
-    }
-    return 0;
+KUBE_LOCAL_TREE(acme_order, order, step->object);
+json_t *records = json_array();
+int result = 0;
+KUBE_FOREACH (record, order->status->records) {
+json_t *next = slice_parse(record->json);
+if (result == 0 && strcmp(record->state, RECORD_WANTED) == 0 && (result = change_record(step, transport, record, error)) == 0)
+(void)json_object_set_new(next, "state", json_string(RECORD_PUBLISHED));
+(void)json_array_append_new(records, next);
+}
+acme_patch(step->object, json_pack("{s:{s:o}}", "status", "records", records));
+return result;
 }
 
 void records_withdraw(const struct acme_step *step, const struct acme_transport *transport)
 {
-    json_t *status = json_object_get(step->object, "status");
+    KUBE_LOCAL_TREE(acme_order, order, step->object);
+json_t *status = json_pack("{s:n}", "records");
     struct error error = ERROR_INIT;
-    JSON_ARRAY_FOREACH (record, json_object_get(status, "records"))
+    KUBE_FOREACH (record, order->status->records)
         if (change_record(step, transport, record, &error) < 0)
             (void)json_object_set_new(status, "warning", acme_message(&error));
-    (void)json_object_del(status, "records");
+    acme_patch(step->object, json_pack("{s:o}", "status", status));
 }

@@ -1,5 +1,5 @@
 /* The TXT records of DNS-01 challenges (docs/adr/0229). `status.records` of an order lists all that
- * may exist, as objects with "host", "keyAuthorization" and "state". */
+ * may exist. */
 #ifndef SHOAL_ACME_RECORDS_H
 #define SHOAL_ACME_RECORDS_H
 
@@ -12,7 +12,7 @@
 /* Checks that the issuer lets the namespace use each host that is in one of its domains. If there
  * are such hosts, sets `ret_dns01` to a new object that lists them as "hosts". */
 int records_authorize(const struct services *services, const char *namespace_name,
-                      const json_t *issuer, const json_t *hosts, json_t **ret_dns01,
+                      const struct kube_acme_dns01 *dns01, const json_t *hosts, json_t **ret_dns01,
                       struct error *error);
 
 /* Runs a step of the kind ACME_STEP_PUBLISH. It keeps its progress if it fails. */

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/minmax.h"
 #include "model/units/timestamp.h"
+#include "base/backoff.h"
 
 static uint64_t lifetime_of(struct validity validity)
 {
@@ -29,26 +30,23 @@ wall_ms_t schedule_warning(struct validity validity)
     return validity.end_wall_ms - min_u64(lifetime_of(validity) / 6, 14 * DAY_MS);
 }
 
-static uint64_t doubled(uint64_t first_ms, uint64_t times, uint64_t limit_ms)
-{
-    return min_u64(first_ms << min_u64(times, 16), limit_ms);
-}
+
 
 uint64_t schedule_poll_ms(uint64_t count)
 {
-    return doubled(SECOND_MS, count / 4, MINUTE_MS);
+    return backoff_ms(count / 4 + 1, SECOND_MS, MINUTE_MS);
 }
 
 /* Let's Encrypt allows five failed validations of a name at once, and then one per 12 minutes. */
 struct backoff schedule_after_failure(uint64_t count)
 {
-    return (struct backoff){doubled(MINUTE_MS, 2 * (count - 1), 8 * HOUR_MS),
+    return (struct backoff){backoff_ms(2 * count - 1, MINUTE_MS, 8 * HOUR_MS),
                             count < 4 ? 5 * SECOND_MS : 15 * MINUTE_MS};
 }
 
 struct backoff schedule_after_error(uint64_t count)
 {
-    return (struct backoff){doubled(5 * SECOND_MS, count - 1, 15 * MINUTE_MS), 5 * SECOND_MS};
+    return (struct backoff){backoff_ms(count, 5 * SECOND_MS, 15 * MINUTE_MS), 5 * SECOND_MS};
 }
 
 /* Parses an IMF-fixdate, such as "Sun, 06 Nov 1994 08:49:37 GMT". */

@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "certificates.h"
-#include "model/encoding/json_field.h"
 #include "order.h"
 
 /* The limit for one call, which has up to three requests for each of 100 names. It stops a CA that
@@ -83,9 +82,12 @@ void acme_take_event(struct certificates *certificates, struct instant now,
     }
     json_auto_t *object = json_deep_copy(result->object);
     buf_auto_t warning = BUF_INIT;
-    buf_append_text(&warning, field_text(object, "status.warning"));
-    if (json_object_del(json_object_get(object, "status"), "warning") == 0)
-        record_event(output->effects, task->certificate, true, "RecordNotRemoved", &warning);
+    KUBE_LOCAL_TREE(acme_order, order, object);
+buf_append_text(&warning, order->status->warning);
+if (warning.size_bytes > 0) {
+acme_patch(object, json_pack("{s:{s:n}}", "status", "warning"));
+record_event(output->effects, task->certificate, true, "RecordNotRemoved", &warning);
+}
     plan_write(&task->plan, object);
     submit(task, now, output);
 }

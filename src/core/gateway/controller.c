@@ -7,12 +7,10 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "model/custom/object.h"
 #include "model/decode/address_pool.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/status_register.h"
@@ -23,6 +21,7 @@
 #include "store/hlc.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
+#include "model/kube/shoal.h"
 
 /* The work of one run: the Services to refresh, and the bytes to read. An object costs the size of
  * its status plus OBJECT_BYTES, and a certificate its size plus CERTIFICATE_BYTES. */
@@ -158,9 +157,9 @@ static bool has_certificate(void *context, const struct model_gateway_ref *ref)
     json_auto_t *secret = model_body_parse(object->body);
     if (host->open != NULL && host->open(host->context, text, secret, &ignored) < 0)
         return false;
-    const json_t *data = json_object_get(secret, "data");
-    base64_decode(json_text(json_object_get(data, "tls.crt")), &chain);
-    return json_string_length(json_object_get(data, "tls.key")) > 0 &&
+    KUBE_LOCAL_TREE(secret, opened, secret);
+base64_decode(model_pairs_text(&opened->data, "tls.crt"), &chain);
+return model_pairs_text(&opened->data, "tls.key")[0] != '\0'  &&
            host->crypto->read_validity(buf_text(&chain), &begin_wall_ms, &end_wall_ms);
 }
 
@@ -194,16 +193,15 @@ static struct status_write *find_write(struct gateways *gateways, const char *ke
 static char *dump_status(const struct store_object *object, const struct store_object *stored,
                          json_t *status, size_t *ret_size_bytes)
 {
-    const struct bytes old = stored != NULL ? stored->body : (struct bytes){.data = NULL};
+    const struct kube_gateway_object *old = KUBE_OF(gateway_object, stored);
     const uint64_t revision =
         max_u64(object->version.hlc, stored != NULL ? stored->version.hlc : 0);
-    json_auto_t *after = slice_parse(slice_member(old, "after"));
     const uint64_t after_ms =
-        max_u64(hlc_wall_ms(revision), (uint64_t)json_integer_value(after) + 1);
+        max_u64(hlc_wall_ms(revision), old->after + 1);
     json_auto_t *body = json_pack(
-        "{s:I, s:o*, s:o*, s:s, s:o}", "after", (json_int_t)after_ms, "apiVersion",
-        slice_parse(slice_member(object->body, "apiVersion")), "metadata",
-        slice_parse(slice_member(old, "metadata")), "object", object->key, "status", status);
+        "{s:I, s:s, s:o*, s:s, s:o}", "after", (json_int_t)after_ms, "apiVersion",
+        KUBE_OF(gateway_object, object)->api_version, "metadata",
+        slice_parse(old->metadata), "object", object->key, "status", status);
     return model_dump_generated(body, ret_size_bytes);
 }
 
@@ -220,7 +218,7 @@ static void check_object(struct status_run *run, const char *key, struct status_
     const struct store_object *stored = store_object(store, status_key);
     const bool counts =
         stored != NULL && !model_custom_status_is_superseded(object->body, stored->version.hlc);
-    const struct bytes text = slice_member(counts ? stored->body : object->body, "status");
+    const struct bytes text = KUBE_OF(gateway_object, counts ? stored : object)->status;
     json_auto_t *old = slice_parse(text);
     run->spent_bytes += text.size_bytes;
     json_t *status =

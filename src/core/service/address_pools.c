@@ -13,6 +13,7 @@
 #include "services_internal.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
+#include "store/loops.h"
 
 /* ---- Pools */
 
@@ -30,31 +31,22 @@ void services_free_pools(struct services *services)
     mem_free(services->floating);
 }
 
-struct reading {
-    struct services *services;
-    const struct store *store;
-};
 
-static bool read_pool(void *context, const struct store_object *object)
-{
-    const struct reading *reading = context;
-    struct services *services = reading->services;
-    struct error ignored = ERROR_INIT;
-    MEM_GROW(services->pools, services->pools_count, services->pools_capacity);
-    store_enter(reading->store, object->key);
-    if (model_address_pool_decode(object->body, &services->pools[services->pools_count],
-                                  &ignored) == 0)
-        services->pools_count++;
-    store_leave(reading->store);
-    return true;
-}
+
+
 
 void services_read_pools(struct services *services, const struct store *store)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     clear_pools(services);
-    store_each_object(store, model_key_prefix(&model_kind_addresspool, NULL, prefix), read_pool,
-                      &(struct reading){services, store});
+    STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
+    MEM_GROW(services->pools, services->pools_count, services->pools_capacity);
+    store_enter(store, object->key);
+    if (model_address_pool_decode(object->body, &services->pools[services->pools_count],
+                                  &ERROR_INIT) == 0)
+        services->pools_count++;
+    store_leave(store);
+}
     services->pools_stale = false;
     services->addresses_stale = true;
 }

@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
-#include "store/assignments.h"
+#include "store/loops.h"
 
 /* Costs charged against SERVICES_NAMESPACE_BUDGET. An endpoint also costs one unit per port. */
 #define SERVICE_COST  16
@@ -22,7 +22,6 @@
 struct gathering {
     struct number_range range; /* The Service range. */
     const struct entry *entry;
-    const struct workload *workload;
     struct arena *arena;
     struct service_endpoint *endpoints;
     size_t count, capacity;
@@ -104,10 +103,10 @@ static const char *hostname_of(struct gathering *gathering, const struct pod_tem
     return hostname[0] == '\0' ? pod_name : text_of(gathering, bytes_of_string(hostname));
 }
 
-static bool visit(void *context, const struct wire_assignment *assignment)
+/* Returns false once the budget is spent. */
+static bool add_endpoint(struct gathering *gathering, const struct workload *workload, const struct wire_assignment *assignment)
 {
-    struct gathering *gathering = context;
-    const struct pod_template *pod_template = services_template(gathering->workload, assignment);
+    const struct pod_template *pod_template = services_template(workload, assignment);
     uint32_t ip = services_ip_of(assignment);
     if (ip == 0 || pod_template == NULL ||
         !services_pod_selected(gathering->entry, pod_template, assignment))
@@ -185,12 +184,7 @@ static void add_group(struct gathering *gathering, const struct model_endpoint_g
     }
 }
 
-static void add_manual(void *context, const struct manual *manual)
-{
-    struct gathering *gathering = context;
-    for (size_t i = 0; i < manual->spec.groups_count; i++)
-        add_group(gathering, &manual->spec.groups[i]);
-}
+
 
 /* Removes duplicates from the sorted endpoints. An address may be in both an Endpoints object and a
  * slice. */
@@ -262,10 +256,15 @@ static void gather(const struct services *services, const struct services_source
             selected = services_template_selected(entry, &workload->templates[j]);
         if (!selected || strcmp(workload->namespace_name, entry->namespace_name) != 0)
             continue;
-        gathering->workload = workload;
-        store_each_assignment_of(source->store, workload->uid, visit, gathering);
+        STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = workload->uid)
+if (!add_endpoint(gathering, workload, assignment)) break;
     }
-    services_each_manual(services, entry, add_manual, gathering);
+    for (size_t i = services_manual_index(services, entry->namespace_name, ""); i < services->manual_count; i++) {
+const struct manual *manual = &services->manual[i];
+if (strcmp(manual->namespace_name, entry->namespace_name) != 0) break;
+if (strcmp(manual->spec.service, entry->name) == 0 && (!manual->is_endpoints || entry->spec.selector.count == 0))
+for (size_t j = 0; j < manual->spec.groups_count; j++) add_group(gathering, &manual->spec.groups[j]);
+}
 }
 
 static size_t rules_cost(const struct model_service *spec, size_t endpoints_count)

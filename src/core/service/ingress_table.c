@@ -6,6 +6,8 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "model/kind.h"
+#include "store/loops.h"
+#include "model/kube/kubernetes.h"
 
 /* Decoding this many bytes of JSON counts as one step of the refresh budget. */
 #define STEP_BYTES 2048
@@ -204,9 +206,8 @@ struct merge {
     bool is_complete;
 };
 
-static bool merge_object(void *context, const struct store_object *object)
+static void merge_object(struct merge *merge, const struct store_object *object)
 {
-    struct merge *merge = context;
     struct ingress_record *record = NULL;
     while (merge->next < merge->old->records_count && record == NULL &&
            strcmp(merge->old->records[merge->next]->key, object->key) <= 0) {
@@ -219,7 +220,7 @@ static bool merge_object(void *context, const struct store_object *object)
     }
     if (record == NULL && merge->steps == 0) {
         merge->is_complete = false;
-        return true;
+        return;
     }
     if (record == NULL) {
         size_t cost = 1 + object->body.size_bytes / STEP_BYTES;
@@ -228,7 +229,6 @@ static bool merge_object(void *context, const struct store_object *object)
     }
     MEM_GROW(merge->records, merge->count, merge->capacity);
     merge->records[merge->count++] = record;
-    return true;
 }
 
 static bool is_served(const struct store *store, const char *class_name)
@@ -238,19 +238,19 @@ static bool is_served(const struct store *store, const char *class_name)
     if (class_name[0] == '\0' || !model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", class_name))
         return true;
     const struct store_object *object = store_object(store, model_key_format(&key, text));
-    return object == NULL || model_ingress_class_served(object->body);
+    return object == NULL || strcmp(KUBE_OF(ingress_class, object)->spec->controller, MODEL_INGRESS_CONTROLLER) == 0;
 }
 
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct merge merge = {.old = table, .steps = *steps, .is_complete = true};
-    const struct ingress_record *last = NULL;
     table->owners_count = table->grants_count = table->gateway_records_count = 0;
     for (size_t i = 0; i < MODEL_GATEWAY_KINDS_COUNT; i++)
-        store_each_object(store, model_gateway_kinds[i].key_prefix, merge_object, &merge);
-    store_each_object(store, model_key_prefix(&model_kind_ingress, NULL, prefix), merge_object,
-                      &merge);
+        STORE_OBJECTS_FOREACH (object, store, model_gateway_kinds[i].key_prefix)
+merge_object(&merge, object);
+    STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_ingress, NULL, prefix))
+merge_object(&merge, object);
     while (merge.next < table->records_count)
         ingress_record_free(table->records[merge.next++]);
     mem_free(table->records);
@@ -262,13 +262,7 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
     for (size_t i = 0; i < table->records_count; i++) {
         struct ingress_record *record = table->records[i];
         table->gateway_records_count += record->gateway != NULL;
-        if (!record->is_valid)
-            continue;
-        /* Reuse the previous result if the class is the same, because each lookup parses the
-         * IngressClass. */
-        bool same = last != NULL && strcmp(last->class_name, record->class_name) == 0;
-        record->is_served = same ? last->is_served : is_served(store, record->class_name);
-        last = record;
+        if (record->is_valid) record->is_served = is_served(store, record->class_name);
     }
     return true;
 }

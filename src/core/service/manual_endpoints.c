@@ -8,22 +8,18 @@
 #include "model/kind.h"
 #include "services_internal.h"
 
-static int compare_manual(const struct manual *manual, const struct model_key *key,
+static int compare_manual(const struct manual *manual, const char *namespace_name,
                           const char *text)
 {
-    int order = strcmp(manual->namespace_name, key->namespace_name);
+    int order = strcmp(manual->namespace_name, namespace_name);
     return order != 0 ? order : strcmp(manual->key, text);
 }
 
-/* Returns the object's index or insertion point, ordered by namespace and key. */
-static size_t place_of(const struct services *services, const struct model_key *key,
-                       const char *text, bool *ret_found)
+size_t services_manual_index(const struct services *services, const char *namespace_name, const char *key)
 {
-    size_t at;
-    BISECT(at, services->manual_count, compare_manual(&services->manual[at], key, text) < 0);
-    *ret_found =
-        at < services->manual_count && compare_manual(&services->manual[at], key, text) == 0;
-    return at;
+size_t at;
+BISECT(at, services->manual_count, compare_manual(&services->manual[at], namespace_name, key) < 0);
+return at;
 }
 
 static void mark_service(struct services *services, const struct manual *manual)
@@ -47,8 +43,8 @@ void services_read_manual(struct services *services, const struct model_key *key
 {
     struct error ignored = ERROR_INIT;
     struct manual manual = {.body_hash = hash64(body.data, body.size_bytes, 0)};
-    bool found;
-    size_t place = place_of(services, key, text, &found);
+    size_t place = services_manual_index(services, key->namespace_name, text);
+bool found = place < services->manual_count && strcmp(services->manual[place].key, text) == 0;
     if (found && body.size_bytes > 0 && services->manual[place].body_hash == manual.body_hash)
         return;
     services->work_bytes += body.size_bytes;
@@ -73,18 +69,4 @@ void services_read_manual(struct services *services, const struct model_key *key
     mark_service(services, &manual);
 }
 
-void services_each_manual(const struct services *services, const struct entry *entry,
-                          void (*visit)(void *context, const struct manual *manual), void *context)
-{
-    struct model_key key = {.namespace_name = ""};
-    bool found;
-    (void)strncat(key.namespace_name, entry->namespace_name, sizeof(key.namespace_name) - 1);
-    for (size_t i = place_of(services, &key, "", &found); i < services->manual_count; i++) {
-        const struct manual *manual = &services->manual[i];
-        if (strcmp(manual->namespace_name, entry->namespace_name) != 0)
-            return;
-        if (strcmp(manual->spec.service, entry->name) == 0 &&
-            (!manual->is_endpoints || entry->spec.selector.count == 0))
-            visit(context, manual);
-    }
-}
+

@@ -121,7 +121,6 @@ bool services_may_wake(const struct services *services, const struct store *stor
         .server = {&space, &pod_template.spec.labels, &group, waking->client_ip},
         .port = port->target_port != 0 ? port->target_port : pod_group_port(&group, &named)};
     is_allowed = is_allowed || allows_waking(services, &connection, waking->node_ip);
-    model_labels_free(space.memory);
     pod_index_fini(&index);
     model_pod_template_fini(&pod_template.spec);
     return is_allowed;

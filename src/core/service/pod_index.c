@@ -5,9 +5,8 @@
 #include <string.h>
 
 #include "base/memory_auto.h"
-#include "model/decode/workload.h"
-#include "store/assignments.h"
-#include "store/objects.h"
+#include "store/loops.h"
+#include "model/kube/shoal.h"
 
 const struct model_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space)
 {
@@ -21,7 +20,7 @@ const struct model_pairs *pod_index_labels(struct pod_index *index, struct pod_n
             ? store_object(index->store, model_key_format(&key, text))
             : NULL;
     if (object != NULL) {
-        space->labels = model_labels_decode(object->body, &space->memory);
+        space->labels = KUBE_METADATA(object)->labels;
         return &space->labels;
     }
     /* Built-in namespaces are not stored, but every namespace has this label. */
@@ -70,21 +69,14 @@ static struct model_pairs own_labels(struct arena *arena,
     return (struct model_pairs){items, count};
 }
 
-struct gathering {
-    struct pod_index *index;
-    const struct workload *workload;
-    const struct pod_template *pod_template; /* The template whose pods are being added. */
-};
 
-static bool add_pod(void *context, const struct wire_assignment *assignment)
+
+static void add_pod(struct pod_index *index, const struct workload *workload, const struct pod_template *pod_template, const struct wire_assignment *assignment)
 {
-    const struct gathering *gathering = context;
-    struct pod_index *index = gathering->index;
-    const struct pod_template *pod_template = gathering->pod_template;
     uint32_t ip = services_ip_of(assignment);
     if (!services_template_covers(pod_template, assignment) || ip == 0 ||
-        services_template(gathering->workload, assignment) != pod_template)
-        return true;
+        services_template(workload, assignment) != pod_template)
+        return;
     bool is_single =
         pod_template->spec.name_label != NULL || pod_template->spec.index_label != NULL;
     if (is_single || index->groups_count == 0 ||
@@ -99,13 +91,12 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
     MEM_GROW(index->pods, index->pods_count, index->pods_capacity);
     index->pods[index->pods_count++] = (struct indexed_pod){.ip = ip, .node = assignment->node};
     index->groups[index->groups_count - 1].pods_end = index->pods_count;
-    return true;
 }
 
 static int compare(const void *a, const void *b)
 {
-    const struct workload *x = ((const struct gathering *)a)->workload;
-    const struct workload *y = ((const struct gathering *)b)->workload;
+    const struct workload *x = *(const struct workload *const *)a;
+    const struct workload *y = *(const struct workload *const *)b;
     int order = strcmp(x->namespace_name, y->namespace_name);
     return order != 0 ? order : memcmp(x->uid, y->uid, sizeof(x->uid));
 }
@@ -114,33 +105,30 @@ void pod_index_init(struct pod_index *index, const struct services *services,
                     const struct store *store)
 {
     size_t count = services->workloads_count;
-    MEM_AUTO struct gathering *sorted = MEM_NEW_ARRAY(struct gathering, count + 1);
+    MEM_AUTO const struct workload **sorted = MEM_NEW_ARRAY(const struct workload *, count + 1);
     struct pod_namespace *space = NULL;
     *index = (struct pod_index){.store = store,
                                 .namespaces = MEM_NEW_ARRAY(struct pod_namespace, count + 1)};
     arena_init(&index->arena, SIZE_MAX);
     for (size_t i = 0; i < count; i++)
-        sorted[i] = (struct gathering){.index = index, .workload = &services->workloads[i]};
+        sorted[i] = &services->workloads[i];
     qsort(sorted, count, sizeof(sorted[0]), compare);
     for (size_t i = 0; i < count; i++) {
-        const struct workload *workload = sorted[i].workload;
+        const struct workload *workload = sorted[i];
         if (space == NULL || strcmp(space->name, workload->namespace_name) != 0) {
             space = &index->namespaces[index->namespaces_count++];
             *space = (struct pod_namespace){.name = workload->namespace_name,
                                             .groups_begin = index->groups_count};
         }
-        for (size_t j = 0; j < workload->templates_count; j++) {
-            sorted[i].pod_template = &workload->templates[j];
-            store_each_assignment_of(store, workload->uid, add_pod, &sorted[i]);
-        }
+        for (size_t j = 0; j < workload->templates_count; j++) 
+STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid)
+add_pod(index, workload, &workload->templates[j], assignment);
         space->groups_end = index->groups_count;
     }
 }
 
 void pod_index_fini(struct pod_index *index)
 {
-    for (size_t i = 0; i < index->namespaces_count; i++)
-        model_labels_free(index->namespaces[i].memory);
     mem_free(index->namespaces);
     mem_free(index->groups);
     mem_free(index->pods);

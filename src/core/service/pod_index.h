@@ -21,10 +21,9 @@ struct pod_namespace {
     size_t groups_begin, groups_end;
     bool has_labels; /* Read on first use, by `pod_index_labels`. */
     struct model_pairs labels;
-    void *memory;
 };
 
-/* Invariant: `namespaces` is sorted by name. Valid until the services or the store change. */
+/* Invariant: `namespaces` is sorted by name. Valid until the services or the store change, and only within a step. */
 struct pod_index {
     const struct store *store;
     struct arena arena;
@@ -40,8 +39,7 @@ struct pod_index {
 void pod_index_init(struct pod_index *index, const struct services *services,
                     const struct store *store);
 void pod_index_fini(struct pod_index *index);
-/* Returns the labels of the Namespace object. If `space` does not belong to the index, free
- * `space->memory` with `model_labels_free`. */
+/* Returns the labels of the Namespace object. */
 const struct model_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space);
 /* Returns the number of the named port in the group's pods, or 0 if they do not have it. */
 uint16_t pod_group_port(const struct pod_group *group, const struct model_policy_port *port);

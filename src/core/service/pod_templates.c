@@ -8,8 +8,7 @@
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "services_internal.h"
-#include "store/assignments.h"
-#include "store/objects.h"
+#include "store/loops.h"
 
 uint64_t services_filter(const struct model_pair *pair)
 {
@@ -241,13 +240,12 @@ static void free_template(struct pod_template *pod_template)
     mem_free(pod_template->filters);
 }
 
-static bool visit(void *context, const struct wire_assignment *assignment)
+static void read_pod(struct reading *reading, const struct wire_assignment *assignment)
 {
-    struct reading *reading = context;
     struct pod_template read;
     if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return true; /* It has no address. */
+        return; /* It has no address. */
     if (reading->workload == NULL)
         add_workload(reading, assignment);
     reading->ready_count += assignment->ready;
@@ -273,7 +271,6 @@ static bool visit(void *context, const struct wire_assignment *assignment)
     }
     if (pod_template != NULL)
         pod_template->used = true;
-    return true;
 }
 
 static void drop_unused(struct workload *workload)
@@ -301,7 +298,8 @@ void services_read_workload(struct services *services, const struct services_sou
         reading.reload = true;
         reading.workload->changed = false;
     }
-    store_each_assignment_of(source->store, uid, visit, &reading);
+    STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = uid)
+read_pod(&reading, assignment);
     if (reading.workload == NULL)
         return;
     reading.workload->ready_count = reading.ready_count;

@@ -5,6 +5,8 @@
 #include "base/minmax.h"
 #include "model/encoding/json_slice.h"
 #include "services_internal.h"
+#include "model/kube/shoal.h"
+#include "model/patch/patch.h"
 
 #define PORT_KEY_BYTES 16
 
@@ -38,8 +40,8 @@ static json_t *requested_ports(struct bytes body)
 
 json_t *services_read_requests(struct bytes body)
 {
-    const struct bytes records = slice_member(slice_from_member(body, "shoal"), "ports");
-    return records.size_bytes > 0 ? slice_parse(records) : NULL;
+KUBE_LOCAL(port_requester, service, body);
+return slice_parse(service->shoal->ports);
 }
 
 json_t *service_record_requests(struct bytes before, struct bytes after,
@@ -68,11 +70,9 @@ json_t *service_record_return(const struct services *services, struct bytes afte
     json_auto_t *ports = requested_ports(after);
     if (json_object_get(ports, port_key(MODEL_PROTOCOL_TCP, port, key)) == NULL)
         return record;
-    if (record == NULL)
-        record = json_pack("{s:{}}", "ports");
-    (void)json_object_set_new(
-        json_object_get(record, "ports"), key,
-        json_pack("[I, b, b]", (json_int_t)services->ingress_wall_ms - 1, is_by_tenant, true));
+    json_auto_t *patch = json_pack("{s:{s:[I, b, b]}}", "ports", key, (json_int_t)services->ingress_wall_ms - 1, is_by_tenant, true);
+if (record == NULL) return json_incref(patch);
+(void)model_patch_merge(record, patch, &ERROR_INIT);
     return record;
 }
 
@@ -99,16 +99,16 @@ struct port_request service_port_request(const struct service *service,
 
 bool ingress_is_by_tenant(struct bytes body)
 {
-    return slice_member(slice_from_member(body, "shoal"), "tenant").size_bytes > 0;
+KUBE_LOCAL(port_requester, ingress, body);
+return ingress->shoal->tenant;
 }
 
 bool ingress_record_request(struct bytes stored, bool is_by_tenant, json_t *json)
 {
     if (!(stored.size_bytes > 0 ? ingress_is_by_tenant(stored) : is_by_tenant))
         return false;
-    if (json_object_get(json, "shoal") == NULL)
-        (void)json_object_set_new(json, "shoal", json_object());
-    (void)json_object_set_new(json_object_get(json, "shoal"), "tenant", json_true());
+    json_auto_t *patch = json_pack("{s:{s:b}}", "shoal", "tenant", true);
+(void)model_patch_merge(json, patch, &ERROR_INIT);
     return true;
 }
 

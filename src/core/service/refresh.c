@@ -6,9 +6,8 @@
 #include "base/memory.h"
 #include "model/kind.h"
 #include "services_internal.h"
-#include "store/assignments.h"
-#include "store/objects.h"
 #include "store/quarantine.h"
+#include "store/loops.h"
 
 /* ---- Marking */
 
@@ -149,15 +148,13 @@ void services_workload_changed(struct services *services, const uint8_t uid[stat
     services_assignments_changed(services, uid);
 }
 
-static void mark_assignments(void *context, const uint8_t workload_uid[static 16])
-{
-    services_assignments_changed(context, workload_uid);
-}
+
 
 void services_node_changed(struct services *services, const struct store *store, uint64_t node)
 {
     if (!services->all && !is_idle(services))
-        store_each_workload_of_node(store, node, mark_assignments, services);
+        STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, node)
+services_assignments_changed(services, assignment->slot.workload_uid);
 }
 
 uint64_t services_delay_ms(const struct services *services)
@@ -177,16 +174,9 @@ static void add_key(struct services *services, const char *key)
     services->keys[services->keys_count++] = mem_strdup(key);
 }
 
-static bool add_object(void *context, const struct store_object *object)
-{
-    add_key(context, object->key);
-    return true;
-}
 
-static void add_workload(void *context, const uint8_t workload_uid[static 16])
-{
-    mark_workload(context, workload_uid);
-}
+
+
 
 struct everyone {
     struct services *services;
@@ -197,7 +187,8 @@ static bool add_node(void *context, uint64_t node, uint64_t generation)
 {
     struct everyone *everyone = context;
     (void)generation;
-    store_each_workload_of_node(everyone->store, node, add_workload, everyone->services);
+    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, everyone->store, node)
+mark_workload(everyone->services, assignment->slot.workload_uid);
     return true;
 }
 
@@ -218,8 +209,8 @@ static void expand_all(struct services *services, const struct store *store)
     for (size_t i = 0; i < services->policies_count; i++)
         add_key(services, services->policies[i].key);
     for (size_t i = 0; i < KINDS_COUNT; i++)
-        store_each_raw_object_after(store, model_key_prefix(model_kind_info(kinds[i]), NULL, text),
-                                    "", add_object, services);
+        STORE_OBJECTS_FOREACH (object, store, model_key_prefix(model_kind_info(kinds[i]), NULL, text), .is_raw = true)
+add_key(services, object->key);
     for (size_t i = 0; i < services->workloads_count; i++)
         mark_workload(services, services->workloads[i].uid);
     if (services->keys_count > 0)

@@ -198,9 +198,8 @@ void services_read_workload(struct services *services, const struct services_sou
 void services_read_manual(struct services *services, const struct model_key *key, const char *text,
                           struct bytes body);
 void services_free_manual(struct manual *manual);
-/* Visits the Service's user-written endpoint objects. O(such objects in its namespace). */
-void services_each_manual(const struct services *services, const struct entry *entry,
-                          void (*visit)(void *context, const struct manual *manual), void *context);
+/* Returns the object's index or insertion point. */
+size_t services_manual_index(const struct services *services, const char *namespace_name, const char *key);
 
 /* ---- policies.c */
 /* Updates a NetworkPolicy. An empty `body` removes it. */

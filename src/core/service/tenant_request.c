@@ -34,7 +34,6 @@ static const char *check_policies(const struct services *services, const struct 
         problem = "the NetworkPolicies of this namespace do not allow egress to it";
     else if (is_pod && !policies_allow(services, &connection, MODEL_POLICY_INGRESS))
         problem = "the NetworkPolicies of the server do not allow ingress from this namespace";
-    model_labels_free(own.memory);
     pod_index_fini(&index);
     return problem;
 }

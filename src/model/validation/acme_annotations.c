@@ -6,10 +6,10 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/object/acme.h"
 #include "model/units/timestamp.h"
+#include "model/kube/kubernetes.h"
 
 #define TLS_ACME       "kubernetes.io/tls-acme"
 #define CERT_MANAGER   "cert-manager.io/"
@@ -34,17 +34,17 @@ static uint32_t percent_of(const char *text)
                                                                : 0;
 }
 
-struct model_acme_request model_acme_request_of(const json_t *annotations)
+struct model_acme_request model_acme_request_of(const struct model_pairs *annotations)
 {
     struct model_acme_request request = {
-        .issuer = model_json_text(annotations, CLUSTER_ISSUER),
-        .renew_before_ms = duration_of(json_text(json_object_get(annotations, RENEW_BEFORE))),
-        .renew_before_percent = percent_of(json_text(json_object_get(annotations, RENEW_PERCENT))),
+        .issuer = model_pairs_get(annotations, CLUSTER_ISSUER),
+        .renew_before_ms = duration_of(model_pairs_text(annotations, RENEW_BEFORE)),
+        .renew_before_percent = percent_of(model_pairs_text(annotations, RENEW_PERCENT)),
     };
     if (request.issuer == NULL)
-        request.issuer = model_json_text(annotations, ISSUER);
+        request.issuer = model_pairs_get(annotations, ISSUER);
     if (request.issuer == NULL &&
-        strcmp(json_text(json_object_get(annotations, TLS_ACME)), "true") == 0)
+        strcmp(model_pairs_text(annotations, TLS_ACME), "true") == 0)
         request.issuer = "";
     return request;
 }
@@ -81,7 +81,8 @@ void model_check_acme_annotations(struct model_checker *checker, const json_t *i
     json_t *annotations = field_at(ingress, "metadata.annotations");
     JSON_OBJECT_FOREACH (key, value, annotations)
         check_annotation(checker, key, json_text(value), MODEL_PATH_MAP_KEY(path, key));
-    if (model_acme_request_of(annotations).issuer != NULL && !names_secret(ingress))
+    KUBE_LOCAL_TREE(object_meta, metadata, json_object_get(ingress, "metadata"));
+if (model_acme_request_of(&metadata->annotations).issuer != NULL && !names_secret(ingress))
         model_check_warn(checker, path,
                          "no certificate is ordered, because spec.tls has no secretName");
 }

@@ -24,11 +24,12 @@ typedef void acme_certificate_visit(void *context, const struct acme_certificate
 typedef void acme_challenge_visit(void *context, const char *host, const char *token,
                                   const char *key_authorization);
 
+struct store_object;
 /* Formats the key of the Secret's ACMEOrder, whose coordinator acts for the Secret. Returns
  * `text`. */
 const char *acme_order_key(const char *namespace_name, const char *secret,
                            char text[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Reads the subject of a stored ACMEOrder. Returns false if it is malformed. */
-bool acme_order_subject(struct bytes body, struct acme_subject *ret_subject);
+bool acme_order_subject(const struct store_object *order, struct acme_subject *ret_subject);
 
 #endif

@@ -2,16 +2,14 @@
 #ifndef SHOAL_MODEL_OBJECT_ACME_H
 #define SHOAL_MODEL_OBJECT_ACME_H
 
-#include <jansson.h>
 #include <stdint.h>
+
+#include "model/kube/value.h"
 
 #define MODEL_ACME_LETS_ENCRYPT         "https://acme-v02.api.letsencrypt.org/directory"
 #define MODEL_ACME_LETS_ENCRYPT_STAGING "https://acme-staging-v02.api.letsencrypt.org/directory"
 
-/* The default budgets of one namespace. Let's Encrypt allows an account 100 orders per hour, and a
- * registered domain 50 new certificates per week. */
-#define MODEL_ACME_ORDERS_PER_HOUR       20
-#define MODEL_ACME_CERTIFICATES_PER_WEEK 25
+
 
 /* The namespace of the Secrets that ACMEIssuers name (docs/adr/0229). */
 #define MODEL_ACME_SECRETS_NAMESPACE "kube-system"
@@ -30,8 +28,8 @@ struct model_acme_request {
     uint32_t renew_before_percent;
 };
 
-/* Reads the annotations of an Ingress, which may be NULL. Invalid values count as unset. The result
+/* Reads the annotations of an Ingress. Invalid values count as unset. The result
  * points into `annotations`. */
-struct model_acme_request model_acme_request_of(const json_t *annotations);
+struct model_acme_request model_acme_request_of(const struct model_pairs *annotations);
 
 #endif
