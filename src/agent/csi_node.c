@@ -12,6 +12,8 @@
 #include "csi/csi.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/kube/kubernetes.h"
 #include "model/validation/canonical.h"
 #include "network/pod_network.h"
 #include "pods/csi_volumes.h"
@@ -19,8 +21,6 @@
 #include "state/step.h"
 #include "state/submit.h"
 #include "volumes/pvc.h"
-#include "model/kube/kubernetes.h"
-#include "model/encoding/json_slice.h"
 
 #define CSI_REVIEW_MS 2000
 /* The kubelet republishes whenever it syncs a pod, which is about as often. */
@@ -76,7 +76,7 @@ static json_t *list_entries(struct agent *agent, const struct kube_csi_node *sto
         (void)json_array_append_new(entries, entry);
     }
     KUBE_FOREACH (entry, stored->spec->drivers) {
-const char *name = entry->name;
+        const char *name = entry->name;
         const json_t *known = json_object_get(before, name);
         const int64_t since_boot_ms = known != NULL ? json_integer_value(known) : now_boot_ms;
         if (field_find(drivers, "name", name) != NULL)
@@ -100,7 +100,8 @@ static void on_node_written(void *user, enum error_code code, const char *messag
         agent->csi_node->is_writing = false;
 }
 
-static void write_node(struct agent *agent, const char *key, const struct kube_csi_node *stored, json_t *entries)
+static void write_node(struct agent *agent, const char *key, const struct kube_csi_node *stored,
+                       json_t *entries)
 {
     struct error error = ERROR_INIT;
     MEM_AUTO char *text = NULL;
@@ -128,11 +129,13 @@ static void reconcile_node(struct agent *agent)
     struct model_key key;
     if (agent->csi_node->is_writing || !model_key_set(&key, MODEL_KIND_CSINODE, "", agent->name))
         return;
-    const struct kube_csi_node *stored = KUBE_OF(csi_node, core_get(agent->core, model_key_format(&key, text)));
+    const struct kube_csi_node *stored =
+        KUBE_OF(csi_node, core_get(agent->core, model_key_format(&key, text)));
     json_auto_t *entries = list_entries(agent, stored);
     json_auto_t *listed = json_array();
-KUBE_FOREACH (entry, stored->spec->drivers) (void)json_array_append_new(listed, slice_parse(entry->json));
-if ( !json_equal(entries, listed))
+    KUBE_FOREACH (entry, stored->spec->drivers)
+        (void)json_array_append_new(listed, slice_parse(entry->json));
+    if (!json_equal(entries, listed))
         write_node(agent, text, stored, entries);
 }
 

@@ -63,24 +63,27 @@ struct subnet subnet_of_range(struct number_range range)
     return subnet;
 }
 
-
-
 static bool overlaps_member(const struct core *core, const struct subnet *candidate)
 {
-CORE_MEMBERS_FOREACH (member, core) {
-struct subnet pods, node = {.prefix_bits = 32};
-memcpy(node.network.ip, member->record->address.ip, sizeof(node.network.ip));
-if (!member->self && member->status != CORE_MEMBER_LEFT && (subnet_overlaps(&node, candidate) || (subnet_decode(member->record->pod_subnet, &pods) && subnet_overlaps(&pods, candidate)))) return true;
-}
-return false;
+    CORE_MEMBERS_FOREACH (member, core) {
+        struct subnet pods, node = {.prefix_bits = 32};
+        memcpy(node.network.ip, member->record->address.ip, sizeof(node.network.ip));
+        if (!member->self && member->status != CORE_MEMBER_LEFT &&
+            (subnet_overlaps(&node, candidate) ||
+             (subnet_decode(member->record->pod_subnet, &pods) &&
+              subnet_overlaps(&pods, candidate))))
+            return true;
+    }
+    return false;
 }
 
 static bool is_subnet_free(const struct agent *agent, const struct subnet *subnet)
 {
     const struct subnet services = subnet_of_range(agent->service_range);
     bool is_taken = agent->core != NULL && overlaps_member(agent->core, subnet);
-for (size_t i = 0; i < agent->seeds_count; i++) is_taken |= subnet_overlaps(subnet, &(struct subnet){agent->seeds[i], 32});
-return !is_taken && !subnet_overlaps(subnet, &services) &&
+    for (size_t i = 0; i < agent->seeds_count; i++)
+        is_taken |= subnet_overlaps(subnet, &(struct subnet){agent->seeds[i], 32});
+    return !is_taken && !subnet_overlaps(subnet, &services) &&
            !podnet_is_routed(&subnet->network, subnet->prefix_bits);
 }
 

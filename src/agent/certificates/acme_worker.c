@@ -6,12 +6,12 @@
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "http/client.h"
+#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "os/clock.h"
 #include "tls/certificate.h"
 #include "tls/signing_key.h"
 #include "worker/worker.h"
-#include "model/kube/shoal.h"
-#include "model/encoding/json_slice.h"
 
 #define IDLE_TIMEOUT_MS 20000
 /* An order with a certificate chain of the largest response, escaped. */
@@ -153,9 +153,10 @@ WORKER_REGISTER(acme_client)
 
 static bool is_only_for(struct kube_acme_challenge_list challenges, struct model_strings hosts)
 {
-KUBE_FOREACH (challenge, challenges)
-if (!model_strings_contain(&hosts, challenge->host)) return false;
-return challenges.count <= hosts.count;
+    KUBE_FOREACH (challenge, challenges)
+        if (!model_strings_contain(&hosts, challenge->host))
+            return false;
+    return challenges.count <= hosts.count;
 }
 
 /* Takes only what a call may change. The challenges and records will be published, so one for
@@ -163,11 +164,13 @@ return challenges.count <= hosts.count;
 static int take_outcome(json_t *order, struct bytes text, struct error *error)
 {
     /* Parsing removes duplicate keys, so that what is checked is what is stored. */
-json_auto_t *tree = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+    json_auto_t *tree = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
     KUBE_LOCAL_TREE(acme_order, outcome, tree);
-KUBE_LOCAL_TREE(acme_order, before, order);
-const struct kube_acme_order_status *status = outcome->status;
-if (kube_check(status, &ERROR_INIT) < 0 || !is_only_for(status->challenges, before->spec->hosts) || !is_only_for(status->records, before->spec->dns01->hosts))
+    KUBE_LOCAL_TREE(acme_order, before, order);
+    const struct kube_acme_order_status *status = outcome->status;
+    if (kube_check(status, &ERROR_INIT) < 0 ||
+        !is_only_for(status->challenges, before->spec->hosts) ||
+        !is_only_for(status->records, before->spec->dns01->hosts))
         return worker_reject(error);
     (void)json_object_set_new(order, "status", slice_parse(status->json));
     if (outcome->data.size_bytes == 0)

@@ -12,10 +12,10 @@
 #include "base/memory_auto.h"
 #include "dns/update.h"
 #include "http/client.h"
+#include "model/kube/shoal.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
 #include "worker/worker.h"
-#include "model/kube/shoal.h"
 
 /* How long the provider may be silent, as in lego. */
 #define PROVIDER_TIMEOUT_S 30
@@ -35,7 +35,7 @@ struct record_change {
     struct http_tls *tls; /* Only for a hook. */
 };
 
-static int call_hook(const struct record_change *change,  struct error *error)
+static int call_hook(const struct record_change *change, struct error *error)
 {
     const char *endpoint = change->provider->httpreq->endpoint;
     buf_auto_t text = BUF_INIT, login = BUF_INIT, headers = BUF_INIT;
@@ -122,11 +122,10 @@ static int ask_name_server(struct name_server *server, struct buf *message, stru
                           (struct bytes){server->response, server->response_bytes}, error);
 }
 
-static int update_zone(const struct record_change *change, 
-                       struct error *error)
+static int update_zone(const struct record_change *change, struct error *error)
 {
     const struct kube_acme_rfc2136 *settings = change->provider->rfc2136;
-buf_auto_t secret_text = BUF_INIT, secret = BUF_INIT, question = BUF_INIT, update = BUF_INIT;
+    buf_auto_t secret_text = BUF_INIT, secret = BUF_INIT, question = BUF_INIT, update = BUF_INIT;
     base64_decode(change->provider->data->tsig_secret, &secret_text);
     base64_decode(buf_text(&secret_text), &secret);
     struct name_server server = {
@@ -179,7 +178,8 @@ static int prepare_record_worker(struct worker_task *task, struct error *error)
 static int run_record_worker(struct worker_task *task, struct error *error)
 {
     const struct record_change *change = task->state;
-    return change->provider->httpreq->is_set ? call_hook(change, error) : update_zone(change, error);
+    return change->provider->httpreq->is_set ? call_hook(change, error)
+                                             : update_zone(change, error);
 }
 
 static const struct worker_kind record_client = {"dns-record", WORKER_ACCESS_NETWORK,

@@ -12,17 +12,17 @@
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/kube/kubernetes.h"
 #include "model/node_health.h"
 #include "model/object/first_name.h"
+#include "model/patch/patch.h"
 #include "model/pod/qos.h"
 #include "model/validation/node.h"
 #include "podspec/devices.h"
 #include "runtime/runtime.h"
 #include "state/persistence.h"
 #include "state/step.h"
-#include "model/kube/kubernetes.h"
-#include "model/encoding/json_slice.h"
-#include "model/patch/patch.h"
 
 /* The DISK_META key under which users' changes and the labels of GPUs are stored as JSON. */
 #define LABELS_KEY "marks"
@@ -79,10 +79,11 @@ static json_t *changed_labels(const struct agent *agent, const struct model_pair
     struct wire_label first[WIRE_MEMBER_LABELS_COUNT_MAX];
     size_t count = add_gpu_labels(agent, NULL, first, initial_labels(agent, first));
     json_t *changes = json_object();
-KUBE_FOREACH (label, *labels) {
-size_t at = find_label(first, count, label.key);
-if (at == count || !bytes_equal_string(first[at].value, label.value)) (void)json_object_set_new(changes, label.key, json_string(label.value));
-}
+    KUBE_FOREACH (label, *labels) {
+        size_t at = find_label(first, count, label.key);
+        if (at == count || !bytes_equal_string(first[at].value, label.value))
+            (void)json_object_set_new(changes, label.key, json_string(label.value));
+    }
     for (size_t i = 0; i < count; i++) {
         MEM_AUTO char *text =
             mem_strndup((const char *)first[i].name.data, first[i].name.size_bytes);
@@ -210,16 +211,18 @@ void labels_set(void *context, const json_t *node)
 {
     struct agent *agent = context;
     KUBE_LOCAL_TREE(node, edited, node);
-json_auto_t *taints = json_array(), *map = json_object();
-KUBE_FOREACH (taint, edited->spec->taints) (void)json_array_append_new(taints, slice_parse(taint->json));
-KUBE_FOREACH (pair, edited->metadata->annotations) (void)json_object_set_new(map, pair.key, json_string(pair.value));
+    json_auto_t *taints = json_array(), *map = json_object();
+    KUBE_FOREACH (taint, edited->spec->taints)
+        (void)json_array_append_new(taints, slice_parse(taint->json));
+    KUBE_FOREACH (pair, edited->metadata->annotations)
+        (void)json_object_set_new(map, pair.key, json_string(pair.value));
     MEM_AUTO char *annotations =
         json_object_size(map) > 0 ? json_dumps(map, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     json_t *gpus = json_object_get(agent->cluster->labels, "gpus");
-    save_labels(agent,
-                json_pack("{s:o, s:O*, s:s*, s:O?, s:b}", "labels", changed_labels(agent, &edited->metadata->labels),
-                          "gpus", gpus, "annotations", annotations, "taints", taints,
-                          "unschedulable", (int)edited->spec->unschedulable));
+    save_labels(agent, json_pack("{s:o, s:O*, s:s*, s:O?, s:b}", "labels",
+                                 changed_labels(agent, &edited->metadata->labels), "gpus", gpus,
+                                 "annotations", annotations, "taints", taints, "unschedulable",
+                                 (int)edited->spec->unschedulable));
     labels_report(agent);
 }
 
@@ -230,16 +233,16 @@ int labels_add(struct agent *agent, json_t *labels, struct error *error)
     labels_fill(agent, &storage, &record);
     json_auto_t *node = labels_describe(&record);
     KUBE_LOCAL_TREE(node, current, node);
-json_auto_t *patch = json_pack("{s:{s:O*}}", "metadata", "labels", labels);
-bool adds = false;
+    json_auto_t *patch = json_pack("{s:{s:O*}}", "metadata", "labels", labels);
+    bool adds = false;
     JSON_OBJECT_FOREACH (name, value, labels) {
         const char *old = model_pairs_get(&current->metadata->labels, name);
         if (old != NULL && strcmp(old, json_text(value)) != 0)
             return error_set(error, ERROR_CONFLICT, "the node's label %s is \"%s\", not \"%s\"",
                              name, old, json_text(value));
         adds |= old == NULL;
-}
-if (model_patch_merge(node, patch, error) < 0 || model_node_check_edits(node, error) < 0)
+    }
+    if (model_patch_merge(node, patch, error) < 0 || model_node_check_edits(node, error) < 0)
         return -1;
     if (adds)
         labels_set(agent, node);

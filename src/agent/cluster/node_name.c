@@ -136,20 +136,18 @@ int node_name_restore(struct agent *agent, struct error *error)
     return 0;
 }
 
-
-
 void node_name_check(struct agent *agent)
 {
     if (strcmp(agent->cluster->first_name, agent->name) != 0)
         return;
     CORE_MEMBERS_FOREACH (member, agent->core) {
-    if (!member->listed || bytes_equal_string(member->record->name, agent->name) ||
-        !bytes_equal_string(first_name_of(member->record), agent->name))
-        continue;
-    (void)snprintf(agent->cluster->first_name, sizeof(agent->cluster->first_name), "%016" PRIx64,
-                   agent->identity.id);
-    break;
-}
+        if (!member->listed || bytes_equal_string(member->record->name, agent->name) ||
+            !bytes_equal_string(first_name_of(member->record), agent->name))
+            continue;
+        (void)snprintf(agent->cluster->first_name, sizeof(agent->cluster->first_name),
+                       "%016" PRIx64, agent->identity.id);
+        break;
+    }
     if (strcmp(agent->cluster->first_name, agent->name) == 0)
         return;
     labels_note_rename(agent);

@@ -84,22 +84,25 @@ void peer_file_load(struct agent *agent)
             agent->options->data_dir);
 }
 
-
-
 /* Appends the dead peers or the others to the `count` that are listed. Returns the new count. */
-static size_t list_peers(const struct agent *agent, bool wants_dead, size_t count, struct buf *lines)
+static size_t list_peers(const struct agent *agent, bool wants_dead, size_t count,
+                         struct buf *lines)
 {
-CORE_MEMBERS_FOREACH (member, agent->core) {
-char text[ADDRESS_TEXT_BYTES_MAX];
-struct address address = {.port = member->record->address.port};
-memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
-if (count == PEER_FILE_PEERS_MAX) break;
-if (!member->self && !member->banned && !member->superseded && member->status != CORE_MEMBER_LEFT && (member->status == CORE_MEMBER_DEAD) == wants_dead && !address_equal(&address, &agent->advertise)) {
-buf_printf(lines, "%s\n", address_format(&address, text));
-count++;
-}
-}
-return count;
+    CORE_MEMBERS_FOREACH (member, agent->core) {
+        char text[ADDRESS_TEXT_BYTES_MAX];
+        struct address address = {.port = member->record->address.port};
+        memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
+        if (count == PEER_FILE_PEERS_MAX)
+            break;
+        if (!member->self && !member->banned && !member->superseded &&
+            member->status != CORE_MEMBER_LEFT &&
+            (member->status == CORE_MEMBER_DEAD) == wants_dead &&
+            !address_equal(&address, &agent->advertise)) {
+            buf_printf(lines, "%s\n", address_format(&address, text));
+            count++;
+        }
+    }
+    return count;
 }
 
 void peer_file_update(const struct agent *agent)
@@ -110,13 +113,13 @@ void peer_file_update(const struct agent *agent)
         return;
     buf_printf(&lines, "%s\n", agent->cluster_id);
     const size_t live_count = list_peers(agent, false, 0, &lines);
-(void)list_peers(agent, true, live_count, &lines);
+    (void)list_peers(agent, true, live_count, &lines);
     if (agent->has_left)
         buf_append_text(&lines, LEFT_LINE);
     read_peers(agent, stored);
     if (strcmp(stored, buf_text(&lines)) != 0)
         write_peers(agent, &lines);
-    }
+}
 
 bool agent_has_peers(const char *data_dir)
 {

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "peer_bridge.h"
 #include "model/kube/kubernetes.h"
+#include "peer_bridge.h"
 
 /* Maximum size of an error response. */
 #define ERROR_BYTES_MAX 4096
@@ -39,7 +39,7 @@ static int fail_with_response(struct http_exchange *exchange, struct error *erro
                             ? json_loadb(buf_text(&body), body.size_bytes, 0, NULL)
                             : NULL;
     KUBE_LOCAL_TREE(status, status, json);
-const char *message = status->message;
+    const char *message = status->message;
     (void)error_set(error, ERROR_NOT_FOUND, "%s",
                     message[0] != '\0' ? message : "not found on the peer node");
     http_end(exchange);

@@ -254,8 +254,7 @@ void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *
     const struct services *services = core_services(agent->core);
     arena_init(&arena, 0);
     const struct store_object *object = core_get(agent->core, key);
-if (object != NULL &&
-        services_ingress_routes(services, key, object->body, &arena, &ingress)) {
+    if (object != NULL && services_ingress_routes(services, key, object->body, &arena, &ingress)) {
         (void)ingress_apply_canary_step(agent->core, object->uid, &ingress);
         put_routes(agent, services, &ingress, object->created_wall_ms, frames);
         put_certificates(agent, &ingress, object->created_wall_ms, frames);

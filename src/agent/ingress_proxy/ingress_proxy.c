@@ -22,6 +22,7 @@
 #include "keys/keys.h"
 #include "limit_entries.h"
 #include "model/decode/ingress.h"
+#include "model/kube/shoal.h"
 #include "model/validation/name.h"
 #include "network/dns_port.h"
 #include "network/podnet.h"
@@ -38,7 +39,6 @@
 #include "state/problems.h"
 #include "state/step.h"
 #include "table_cache.h"
-#include "model/kube/shoal.h"
 
 /* Limits per event loop iteration: the time spent, and how much of a full table is sent. */
 #define ITERATION_US     2000
@@ -166,7 +166,7 @@ static bool check_canary(void *user, const char *ingress, uint64_t requests_coun
                    ingress);
     agent_step(agent, &(struct event){.kind = EVENT_CANARY, .canary = &errors});
     const struct kube_object_meta *metadata = KUBE_METADATA(core_get(agent->core, key));
-return model_pairs_text(&metadata->annotations, MODEL_ANNOTATION_CANARY_STOPPED)[0] != '\0';
+    return model_pairs_text(&metadata->annotations, MODEL_ANNOTATION_CANARY_STOPPED)[0] != '\0';
 }
 
 static void on_demand_name(const char *namespace_name, struct buf *name)
@@ -318,8 +318,6 @@ static void mark_ingress(struct ingress_proxy *ingress_proxy, const char *text)
     runtime_start_ingress_proxy(ingress_proxy->agent->runtime);
 }
 
-
-
 /* Called when an Ingress gains or loses a host name, or starts or stops exceeding its namespace's
  * budget, and when anything changes that a Gateway or route depends on. */
 static void on_problems_changed(void *context, const char *text)
@@ -332,20 +330,20 @@ static void on_problems_changed(void *context, const char *text)
 }
 
 /* Marks the objects of a kind in a namespace, or in all if `namespace_name` is NULL. */
-static void mark_ingresses(struct ingress_proxy *ingress_proxy, const struct model_kind_info *kind, const char *namespace_name)
+static void mark_ingresses(struct ingress_proxy *ingress_proxy, const struct model_kind_info *kind,
+                           const char *namespace_name)
 {
-char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-CORE_OBJECTS_FOREACH (object, ingress_proxy->agent->core, model_key_prefix(kind, namespace_name, prefix))
-mark_ingress(ingress_proxy, object->key);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    CORE_OBJECTS_FOREACH (object, ingress_proxy->agent->core,
+                          model_key_prefix(kind, namespace_name, prefix))
+        mark_ingress(ingress_proxy, object->key);
 }
-
-
 
 static bool has_object(const struct agent *agent, const char *prefix)
 {
-CORE_OBJECTS_FOREACH (object, agent->core, prefix)
-return true;
-return false;
+    CORE_OBJECTS_FOREACH (object, agent->core, prefix)
+        return true;
+    return false;
 }
 
 static bool has_ingress(const struct agent *agent, const char *namespace_name)
@@ -358,7 +356,7 @@ static bool has_ingress(const struct agent *agent, const char *namespace_name)
 static bool mark_changes(struct ingress_proxy *ingress_proxy)
 {
     if (ingress_proxy->ingresses_stale) {
-        mark_ingresses(ingress_proxy, &model_kind_ingress,  NULL);
+        mark_ingresses(ingress_proxy, &model_kind_ingress, NULL);
         mark_ingresses(ingress_proxy, &model_gateway_kinds[MODEL_GATEWAY].info, NULL);
     }
     ingress_proxy->ingresses_stale = false;
@@ -635,7 +633,7 @@ static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *name
 {
     if (!ingress_proxy->ingresses_stale &&
         strcmp(ingress_proxy->marked_namespace, namespace_name) != 0)
-        mark_ingresses(ingress_proxy, &model_kind_ingress,  namespace_name);
+        mark_ingresses(ingress_proxy, &model_kind_ingress, namespace_name);
     (void)snprintf(ingress_proxy->marked_namespace, sizeof(ingress_proxy->marked_namespace), "%s",
                    namespace_name);
 }

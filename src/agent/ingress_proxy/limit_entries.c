@@ -11,10 +11,10 @@
 #include "dns/resolve.h"
 #include "ingress/feed.h"
 #include "model/kind.h"
+#include "model/kube/shoal.h"
 #include "model/object/concurrency.h"
 #include "seal/at_rest.h"
 #include "service_entries.h"
-#include "model/kube/shoal.h"
 
 /* Returns 0 if the Service has no valid limit. */
 static uint32_t request_limit_of(const struct core *core, const struct service *service)
@@ -23,9 +23,11 @@ static uint32_t request_limit_of(const struct core *core, const struct service *
     buf_auto_t key = BUF_INIT;
     buf_printf(&key, "%s%s", model_key_prefix(&model_kind_service, service->namespace_name, prefix),
                service->name);
-    if (service->spec == NULL ) return 0;
-const struct kube_object_meta *metadata = KUBE_METADATA(core_get(core, buf_text(&key)));
-const unsigned long count = strtoul(model_pairs_text(&metadata->annotations, MODEL_ANNOTATION_MAX_REQUESTS), NULL, 10);
+    if (service->spec == NULL)
+        return 0;
+    const struct kube_object_meta *metadata = KUBE_METADATA(core_get(core, buf_text(&key)));
+    const unsigned long count =
+        strtoul(model_pairs_text(&metadata->annotations, MODEL_ANNOTATION_MAX_REQUESTS), NULL, 10);
     return count <= MODEL_CONCURRENT_REQUESTS_MAX ? (uint32_t)count : 0;
 }
 
@@ -50,8 +52,6 @@ void table_entries_of_limit(const struct core *core, const struct service *servi
     }
 }
 
-
-
 void table_entries_of_peers(const struct core *core, const struct seal_cluster *cluster,
                             struct buf *frames)
 {
@@ -66,13 +66,14 @@ void table_entries_of_peers(const struct core *core, const struct seal_cluster *
         buf_append(&value, greeting, sizeof(greeting));
     }
     CORE_MEMBERS_FOREACH (member, core) {
-    struct subnet subnet;
-    if (member->banned || member->removed || member->superseded ||
-        member->status == CORE_MEMBER_LEFT || !subnet_decode(member->record->pod_subnet, &subnet))
-        continue;
-    ingress_put_u32(&value, load_be32(subnet.network.ip + 12) + 1); /* The pods' gateway. */
-    ingress_put_u16(&value, DNS_PORT);
-    ingress_put_u8(&value, member->status == CORE_MEMBER_DEAD);
-}
+        struct subnet subnet;
+        if (member->banned || member->removed || member->superseded ||
+            member->status == CORE_MEMBER_LEFT ||
+            !subnet_decode(member->record->pod_subnet, &subnet))
+            continue;
+        ingress_put_u32(&value, load_be32(subnet.network.ip + 12) + 1); /* The pods' gateway. */
+        ingress_put_u16(&value, DNS_PORT);
+        ingress_put_u8(&value, member->status == CORE_MEMBER_DEAD);
+    }
     ingress_put_frame(frames, INGRESS_PEERS, (struct bytes){0}, bytes_of_buf(&value));
 }

@@ -19,7 +19,7 @@ static void add_rate(struct request_rates *rates, enum model_kind kind, const ch
         return;
     memcpy(text + prefix_bytes, name, strlen(name) + 1);
     const struct store_object *object = core_get(rates->agent->core, text);
-if (object == NULL)
+    if (object == NULL)
         return;
     MEM_GROW(rates->items, rates->count, rates->capacity);
     struct wire_request_rate *rate = &rates->items[rates->count++];

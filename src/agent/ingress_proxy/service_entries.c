@@ -272,7 +272,7 @@ void table_entries_of_service(const struct service *service, bool backends, stru
                    service->namespace_name);
     if (service->spec == NULL || !dns_name_parse(text, &name))
         return;
-    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME)
+    if (service->spec->type == KUBE_SERVICE_TYPE_EXTERNAL_NAME)
         send_alias(service, &name, frames);
     else if (service->spec->headless)
         send_pods(service, &name, frames);

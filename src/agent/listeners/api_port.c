@@ -17,6 +17,7 @@
 #include "listeners_internal.h"
 #include "model/decode/address_pool.h"
 #include "model/kind.h"
+#include "model/kube/shoal.h"
 #include "network/floating_addresses.h"
 #include "network/node_address.h"
 #include "os/sockaddr.h"
@@ -24,7 +25,6 @@
 #include "state/problems.h"
 #include "tls/authority.h"
 #include "transport/net.h"
-#include "model/kube/shoal.h"
 
 /* Interval between checks of the listeners and the certificate. */
 #define RECONCILE_MS 10000
@@ -139,23 +139,21 @@ static bool is_dns_name(const char *name)
            strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.") == strlen(name);
 }
 
-
-
-
-
 /* Appends the API's floating addresses, and returns the new count. Every node lists them, so that
  * it can take over at once. Reads the pools, because the Service table may not be computed yet. */
 static size_t add_floating(const struct agent *agent, struct address addresses[ADDRESSES_MAX],
                            size_t count)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    CORE_OBJECTS_FOREACH (pool, agent->core, model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
-const uint32_t ip = htonl(model_ipv4_parse(KUBE_OF(address_pool, pool)->spec->api));
-if (ip == 0 || count == ADDRESSES_MAX) continue;
-addresses[count] = (struct address){.ip = {[10] = 0xff, [11] = 0xff}};
-memcpy(addresses[count++].ip + 12, &ip, sizeof(ip));
-}
-return count;
+    CORE_OBJECTS_FOREACH (pool, agent->core,
+                          model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
+        const uint32_t ip = htonl(model_ipv4_parse(KUBE_OF(address_pool, pool)->spec->api));
+        if (ip == 0 || count == ADDRESSES_MAX)
+            continue;
+        addresses[count] = (struct address){.ip = {[10] = 0xff, [11] = 0xff}};
+        memcpy(addresses[count++].ip + 12, &ip, sizeof(ip));
+    }
+    return count;
 }
 
 static uint64_t hash_floating(const struct agent *agent)

@@ -6,9 +6,9 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/share.h"
+#include "model/kube/shoal.h"
 #include "network/metadata.h"
 #include "network_internal.h"
-#include "model/kube/shoal.h"
 
 #define NAMESPACE_KEY_PREFIX "namespaces//"
 #define METADATA_LABEL       "shoal.dev/metadata-service"
@@ -16,8 +16,8 @@
 
 static bool has_metadata_label(const struct agent *agent, const char *key)
 {
-const struct kube_object_meta *metadata = KUBE_METADATA(core_get(agent->core, key));
-return strcmp(model_pairs_text(&metadata->labels, METADATA_LABEL), "allow") == 0;
+    const struct kube_object_meta *metadata = KUBE_METADATA(core_get(agent->core, key));
+    return strcmp(model_pairs_text(&metadata->labels, METADATA_LABEL), "allow") == 0;
 }
 
 void metadata_access_changed(struct agent *agent, const char *key)
@@ -39,12 +39,10 @@ void metadata_access_changed(struct agent *agent, const char *key)
                    error.message);
 }
 
-
-
 void metadata_access_open(struct agent *agent)
 {
     agent->network->metadata_namespaces = json_object();
     metadata_access_changed(agent, NAMESPACE_KEY_PREFIX SYSTEM_NAMESPACE);
     CORE_OBJECTS_FOREACH (object, agent->core, NAMESPACE_KEY_PREFIX)
-metadata_access_changed(agent, object->key);
+        metadata_access_changed(agent, object->key);
 }

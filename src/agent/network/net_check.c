@@ -208,7 +208,8 @@ void net_check_begin(void *context, void (*done)(void *user, json_t *probes), vo
     runtime_start_ingress_proxy(agent->runtime);
     net_probes_add_local(agent, &check->probes);
     CORE_MEMBERS_FOREACH (member, agent->core)
-if (check->members_count < MEMBERS_MAX) add_member(check, member);
+        if (check->members_count < MEMBERS_MAX)
+            add_member(check, member);
     add_api(check);
     services_each(core_services(agent->core), NULL, add_service, check);
     net_probes_run(agent, &check->probes, on_checked, check);

@@ -5,6 +5,7 @@
 #include "agent/docker_rules.h"
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -20,7 +21,6 @@
 #include "state/problems.h"
 #include "state/step.h"
 #include "transport/net.h"
-#include "base/backoff.h"
 
 /* Delay that batches related kernel notifications. */
 #define GATHER_MS 20
@@ -44,7 +44,7 @@ struct network_watch {
     bool working, stopped;
     bool unsettled; /* `podnet_sync` has not succeeded yet. */
     bool nodes_changed, paths_changed, check_due;
-    uint32_t pause_ms, check_pause_ms;
+    uint64_t pause_ms, check_pause_ms;
     const char *problem; /* The last reported connectivity problem, or NULL. */
     boot_ms_t repaired_boot_ms;
     /* Inputs and results of the worker: */
@@ -190,7 +190,8 @@ static bool was_just_repaired(const struct network_watch *watch)
 
 static void back_off(struct network_watch *watch)
 {
-    watch->pause_ms = backoff_next_ms(was_just_repaired(watch) ? watch->pause_ms : 0, GATHER_MS, PAUSE_MS_MAX);
+    watch->pause_ms =
+        backoff_next_ms(was_just_repaired(watch) ? watch->pause_ms : 0, GATHER_MS, PAUSE_MS_MAX);
     watch->repaired_boot_ms = agent_now().boot_ms;
 }
 
@@ -244,7 +245,7 @@ static void gather_nodes(struct network_watch *watch)
     watch->nodes_count = 0;
     watch->move = false;
     CORE_MEMBERS_FOREACH (member, watch->agent->core)
-gather_node(watch, member);
+        gather_node(watch, member);
     if (watch->move)
         subnet_choose(watch->agent, &watch->move_to);
 }

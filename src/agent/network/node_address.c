@@ -210,25 +210,24 @@ struct survey {
     struct address source; /* The host's address toward the first member that has a route. */
 };
 
-
-
 static struct survey survey_members(const struct agent *agent)
 {
     struct survey survey = {.has_peers = false};
     CORE_MEMBERS_FOREACH (member, agent->core) {
-    struct address source = {.port = 0};
-    struct address peer = {.port = member->record->address.port};
-    memcpy(peer.ip, member->record->address.ip, sizeof(peer.ip));
-    if (member->self || member->status == CORE_MEMBER_LEFT)
-        continue;
-    survey.has_peers = true;
-    if (!address_towards(&peer, &source) || !is_external(agent, &source))
-        continue;
-    if (!address_is_set(&survey.source))
-        survey.source = source;
-    survey.uses_local = has_same_ip(&source, &agent->local_address);
-    if (survey.uses_local) break;
-}
+        struct address source = {.port = 0};
+        struct address peer = {.port = member->record->address.port};
+        memcpy(peer.ip, member->record->address.ip, sizeof(peer.ip));
+        if (member->self || member->status == CORE_MEMBER_LEFT)
+            continue;
+        survey.has_peers = true;
+        if (!address_towards(&peer, &source) || !is_external(agent, &source))
+            continue;
+        if (!address_is_set(&survey.source))
+            survey.source = source;
+        survey.uses_local = has_same_ip(&source, &agent->local_address);
+        if (survey.uses_local)
+            break;
+    }
     return survey;
 }
 

@@ -9,14 +9,10 @@
 #include "addresses/subnet.h"
 #include "agent_internal.h"
 #include "base/address_scope.h"
+#include "model/kube/shoal.h"
 #include "network/podnet.h"
 #include "service/tenant_request.h"
 #include "transport/net.h"
-#include "model/kube/shoal.h"
-
-
-
-
 
 static bool is_local(const struct address *address)
 {
@@ -52,20 +48,19 @@ static enum request_place locate(void *context, const struct address *address)
     struct agent *agent = context;
     enum request_place place = REQUEST_OUTSIDE;
     CORE_MEMBERS_FOREACH (member, agent->core) {
-    struct subnet pods;
-    if (memcmp(member->record->address.ip, address->ip, sizeof(address->ip)) == 0) {
-        place =
-            member->record->address.port == address->port ? REQUEST_RESERVED : REQUEST_NODE;
-    } else if (place == REQUEST_OUTSIDE &&
-               subnet_decode(member->record->pod_subnet, &pods) &&
-               subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
-        pods.network.ip[15]++; /* The gateway is the subnet's first address. */
-        place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
-                            ? REQUEST_RESERVED
-                            : REQUEST_POD_NETWORK;
+        struct subnet pods;
+        if (memcmp(member->record->address.ip, address->ip, sizeof(address->ip)) == 0) {
+            place = member->record->address.port == address->port ? REQUEST_RESERVED : REQUEST_NODE;
+        } else if (place == REQUEST_OUTSIDE && subnet_decode(member->record->pod_subnet, &pods) &&
+                   subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
+            pods.network.ip[15]++; /* The gateway is the subnet's first address. */
+            place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
+                        ? REQUEST_RESERVED
+                        : REQUEST_POD_NETWORK;
+        }
+        if (place == REQUEST_RESERVED)
+            break;
     }
-    if (place == REQUEST_RESERVED) break;
-}
     if (place == REQUEST_POD_NETWORK || place == REQUEST_RESERVED)
         return place;
     if (address->port == PODNET_GOSSIP_PORT)
@@ -82,7 +77,7 @@ int outbound_route(struct agent *agent, const char *key, struct address *to, str
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct model_key parsed;
     const struct store_object *object = core_get(agent->core, key);
-if (!model_key_parse(key, &parsed) || object == NULL)
+    if (!model_key_parse(key, &parsed) || object == NULL)
         return error_set(error, ERROR_NOT_FOUND, "%s not found", key);
     const struct tenant_request request = {.namespace_name = parsed.namespace_name,
                                            .labels = KUBE_METADATA(object)->labels,

@@ -157,8 +157,6 @@ static struct podnet_paths *paths_of_member(const struct peer_paths *paths,
                                                                                            : NULL;
 }
 
-
-
 void peer_paths_update(struct agent *agent, struct podnet_paths *list, size_t count)
 {
     struct peer_paths *paths = agent->network->paths;
@@ -167,10 +165,10 @@ void peer_paths_update(struct agent *agent, struct podnet_paths *list, size_t co
     paths->list = list;
     paths->count = count;
     CORE_MEMBERS_FOREACH (member, agent->core) {
-    struct podnet_paths *found = paths_of_member(paths, member);
-    if (found != NULL && member->status == CORE_MEMBER_ALIVE)
-        found->peer.generation = member->record->generation;
-}
+        struct podnet_paths *found = paths_of_member(paths, member);
+        if (found != NULL && member->status == CORE_MEMBER_ALIVE)
+            found->peer.generation = member->record->generation;
+    }
     for (size_t i = 0; i < count; i++)
         peers[i] = list[i].peer;
     path_finder_set_peers(paths->finder, peers, count);

@@ -108,8 +108,12 @@ static void report(const struct policy_feed *feed, const struct policy_namespace
     struct model_key key;
     buf_auto_t message = BUF_INIT;
     bool isolated = feed->error.code == ERROR_NONE;
-    const struct store_object *object = model_key_set(&key, MODEL_KIND_NETWORKPOLICY, namespace_policy->name, namespace_policy->policy_name) ? core_get(agent->core, model_key_format(&key, key_text)) : NULL;
-if (object == NULL)
+    const struct store_object *object =
+        model_key_set(&key, MODEL_KIND_NETWORKPOLICY, namespace_policy->name,
+                      namespace_policy->policy_name)
+            ? core_get(agent->core, model_key_format(&key, key_text))
+            : NULL;
+    if (object == NULL)
         return; /* The policy was deleted meanwhile. */
     buf_printf(&message, "namespace %s is %s on node %s: %s", namespace_policy->name,
                isolated ? "isolated" : "not protected by its current policies", agent->name,

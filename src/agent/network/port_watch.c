@@ -53,7 +53,7 @@ void port_watch_changed(struct agent *agent, const char *key)
         return;
     const char *name = key + strlen(NAMESPACES_PREFIX);
     const struct store_object *object = core_get(agent->core, key);
-const bool is_trusted = object != NULL && api_namespace_is_trusted(object->body);
+    const bool is_trusted = object != NULL && api_namespace_is_trusted(object->body);
     pthread_mutex_lock(&watch->lock);
     (void)(is_trusted ? json_object_set_new(watch->trusted, name, json_true())
                       : json_object_del(watch->trusted, name));
@@ -98,8 +98,6 @@ int port_watch_check(struct agent *agent, const struct model_pod *spec, struct e
         }
     return 0;
 }
-
-
 
 /* Canonical JSON has one spelling of the key. */
 static void note_declared_ports(struct podnet_declared *declared, const struct store_object *object)
@@ -159,8 +157,9 @@ static void on_ports_due(uv_timer_t *timer)
          kind < MODEL_NAMED_KINDS_COUNT && declared->namespace_name[0] != '\0'; kind++) {
         const struct model_kind_info *info = model_kind_info(kind);
         if (info->pod_keys != NULL || info->jobs != NULL)
-            CORE_OBJECTS_FOREACH (object, watch->agent->core, model_key_prefix(info, declared->namespace_name, prefix))
-note_declared_ports(declared, object);
+            CORE_OBJECTS_FOREACH (object, watch->agent->core,
+                                  model_key_prefix(info, declared->namespace_name, prefix))
+                note_declared_ports(declared, object);
     }
     pool_submit(watch->agent->loop, POOL_NETWORK, review_ports, on_ports_reviewed, watch);
 }
@@ -179,7 +178,7 @@ void port_watch_open(struct agent *agent, void (*on_lost_frontends)(struct agent
                                  .lock = PTHREAD_MUTEX_INITIALIZER,
                                  .trusted = json_object()};
     CORE_OBJECTS_FOREACH (object, agent->core, NAMESPACES_PREFIX)
-port_watch_changed(agent, object->key);
+        port_watch_changed(agent, object->key);
     buf_printf(&watch->path, "%s/ports", agent->options->data_dir);
     if (file_read_optional(buf_text(&watch->path), PORTS_FILE_BYTES_MAX, &saved, &error) < 0)
         agent_warn("the previous owners of this node's ports are unknown: %s", error.message);

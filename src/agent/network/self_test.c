@@ -80,26 +80,26 @@ struct affected {
 };
 
 struct peer_findings {
-struct affected unreachable, without_path, exposed;
+    struct affected unreachable, without_path, exposed;
 };
 
 static struct peer_findings examine_peers(const struct agent *agent)
 {
-struct peer_findings findings = {0};
-CORE_MEMBERS_FOREACH (member, agent->core) {
-    struct podnet_paths paths;
-    if (member->status != CORE_MEMBER_ALIVE || !peer_paths_find(agent, member, &paths) ||
-        !paths.has_route || explains_its_silence(member))
-        continue;
-    const enum podnet_path path = podnet_chosen_path(&paths);
-    if (path == PODNET_PATH_NONE)
-        add_affected(&findings.without_path, member, &paths);
-    else if (paths.peer.is_unreachable)
-        add_affected(&findings.unreachable, member, &paths);
-    if (paths.is_public && (path == PODNET_PATH_LINK || path == PODNET_PATH_VXLAN))
-        add_affected(&findings.exposed, member, &paths);
-}
-return findings;
+    struct peer_findings findings = {0};
+    CORE_MEMBERS_FOREACH (member, agent->core) {
+        struct podnet_paths paths;
+        if (member->status != CORE_MEMBER_ALIVE || !peer_paths_find(agent, member, &paths) ||
+            !paths.has_route || explains_its_silence(member))
+            continue;
+        const enum podnet_path path = podnet_chosen_path(&paths);
+        if (path == PODNET_PATH_NONE)
+            add_affected(&findings.without_path, member, &paths);
+        else if (paths.peer.is_unreachable)
+            add_affected(&findings.unreachable, member, &paths);
+        if (paths.is_public && (path == PODNET_PATH_LINK || path == PODNET_PATH_VXLAN))
+            add_affected(&findings.exposed, member, &paths);
+    }
+    return findings;
 }
 
 static void add_affected(struct affected *affected, const struct core_member *member,
@@ -117,8 +117,6 @@ static bool explains_its_silence(const struct core_member *member)
             return true;
     return bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
 }
-
-
 
 /* Returns `prefix`, the affected peers and `suffix`, or NULL if there are none. */
 static const char *name_affected(const struct affected *affected, const char *prefix,

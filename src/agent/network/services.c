@@ -6,6 +6,7 @@
 #include "api/api.h"
 #include "api/api_service.h"
 #include "base/arena.h"
+#include "base/backoff.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/json_text.h"
@@ -30,7 +31,6 @@
 #include "state/crashes.h"
 #include "state/problems.h"
 #include "state/step.h"
-#include "base/backoff.h"
 
 /* Retry interval after a failure, or while a port has another owner. */
 #define RETRY_MS 30000
@@ -206,7 +206,7 @@ static bool allows_host_ports(const struct agent *agent, const char *namespace_n
     model_privileges_t forbidden = 0;
     if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name))
         object = core_get(agent->core, model_key_format(&key, text));
-const struct bytes body = object != NULL ? object->body : (struct bytes){.data = NULL};
+    const struct bytes body = object != NULL ? object->body : (struct bytes){.data = NULL};
     return host_forbidden(agent->options->forbid, &forbidden, &ERROR_INIT) == 0 &&
            (forbidden & model_privilege_find("hostPort")) == 0 &&
            model_pod_security_of(body, "enforce").level == MODEL_POD_SECURITY_PRIVILEGED;
@@ -450,8 +450,6 @@ static void add_spared(struct spared *spared, uint32_t ip)
     spared->ips[spared->count++] = ip;
 }
 
-
-
 /* Lists the addresses, and forces a full update if they have changed. */
 static void find_spared(struct service_feed *feed)
 {
@@ -460,7 +458,8 @@ static void find_spared(struct service_feed *feed)
     spared->range = feed->agent->service_range;
     spared->count = 0;
     CORE_MEMBERS_FOREACH (member, feed->agent->core)
-if (member->status != CORE_MEMBER_LEFT) add_spared(spared, load_be32(member->record->address.ip + 12));
+        if (member->status != CORE_MEMBER_LEFT)
+            add_spared(spared, load_be32(member->record->address.ip + 12));
     add_spared(spared, load_be32(feed->agent->local_address.ip + 12));
     for (size_t i = 0; i < spared->count; i++)
         hash += hash64_pair(spared->ips[i], 0);
@@ -570,7 +569,7 @@ static void report_port_conflicts(struct service_feed *feed)
         (feed->retry_ms == RETRY_MS && uv_is_active((uv_handle_t *)&feed->retry_timer)))
         return;
     (void)uv_timer_start(&feed->retry_timer, on_retry, feed->retry_ms, 0);
-    feed->retry_ms = backoff_next_ms(feed->retry_ms, 0, RETRY_MS);
+    feed->retry_ms = backoff_next_ms(feed->retry_ms, RETRY_SOON_MS, RETRY_MS);
 }
 
 static void report_routed(struct service_feed *feed)

@@ -163,7 +163,7 @@ bool exposure_record_ingress(struct api_request *request, const struct model_obj
 /* Returns true if the Service uses its own ports on the addresses of the nodes. */
 static bool listens_on_nodes(const struct model_service *spec)
 {
-    return spec->type == MODEL_SERVICE_LOAD_BALANCER && spec->floating_ip == 0;
+    return spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec->floating_ip == 0;
 }
 
 static bool wants_port(const struct service *service, const struct model_service_port *port)

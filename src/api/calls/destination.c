@@ -67,7 +67,7 @@ static int read_service(struct call_destination *destination, struct api *api,
     append_escaped(&destination->path, path, strlen(path));
     if (service == NULL)
         return error_set(error, ERROR_NOT_FOUND, "service \"%s\" not found", name);
-    if (service->spec->type != MODEL_SERVICE_EXTERNAL_NAME)
+    if (service->spec->type != KUBE_SERVICE_TYPE_EXTERNAL_NAME)
         return choose_endpoint(destination, api, service, port, error);
     buf_printf(&destination->endpoint, "%s:%u", service->spec->external_name, port);
     return 0;

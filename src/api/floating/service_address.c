@@ -92,7 +92,8 @@ static bool take_requested(const struct assignment *assignment,
                            const struct model_address_request *requested, uint32_t *ret_ip)
 {
     char text[MODEL_IPV4_TEXT_BYTES];
-    const struct model_address_request stored = model_service_address_request(assignment->stored);
+    KUBE_LOCAL_TREE(service, requester, assignment->stored);
+    const struct model_address_request stored = model_service_address_request(requester);
     const char *obstacle = find_obstacle(assignment, requested->ip);
     const char *shown = requested->ip != 0 ? model_ipv4_format(requested->ip, text) : "the value";
     *ret_ip = obstacle == NULL ? requested->ip : assignment->stored_ip;
@@ -171,7 +172,8 @@ bool floating_assign(struct api_request *request, const char *namespace_name, js
                      const json_t *stored)
 {
     struct core *core = request->api->host.core;
-    const struct model_address_request requested = model_service_address_request(json);
+    KUBE_LOCAL_TREE(service, requester, json);
+    const struct model_address_request requested = model_service_address_request(requester);
     char text[MODEL_IPV4_TEXT_BYTES];
     struct arena arena;
     uint32_t ip = 0;

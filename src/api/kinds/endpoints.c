@@ -107,7 +107,7 @@ static json_t *api_metadata(struct api *api, const struct service *service, cons
 bool endpoints_are_generated(const struct service *service)
 {
     return service != NULL && service->spec != NULL &&
-           service->spec->type != MODEL_SERVICE_EXTERNAL_NAME &&
+           service->spec->type != KUBE_SERVICE_TYPE_EXTERNAL_NAME &&
            (service->spec->selector.count > 0 || is_api(service));
 }
 
@@ -257,7 +257,7 @@ static struct bytes mirrored_subsets(struct api *api, const struct service *serv
 {
     const struct store_object *object = NULL;
     if (service == NULL || service->spec == NULL ||
-        service->spec->type == MODEL_SERVICE_EXTERNAL_NAME ||
+        service->spec->type == KUBE_SERVICE_TYPE_EXTERNAL_NAME ||
         (object = lookup_get(api->host.core, &model_kind_endpoints, service->namespace_name,
                              service->name)) == NULL)
         return (struct bytes){.data = NULL};

@@ -324,7 +324,7 @@ static bool note_service(void *context, const struct service *service)
     }
     /* The Service's node list or address may have changed as well. */
     if (api->services_known && service->spec != NULL &&
-        (service->spec->type == MODEL_SERVICE_LOAD_BALANCER || service->address_taken ||
+        (service->spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER || service->address_taken ||
          service->port_taken)) {
         char text[MODEL_KEY_TEXT_BYTES_MAX];
         struct model_key key;

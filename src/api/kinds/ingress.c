@@ -151,7 +151,7 @@ static void check_backend(struct api *api, const struct services *services,
                   route->service);
         return;
     }
-    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME) {
+    if (service->spec->type == KUBE_SERVICE_TYPE_EXTERNAL_NAME) {
         add_fault(faults, INGRESS_FAULT_BACKEND, route->service,
                   "Service %s has type ExternalName, which an Ingress cannot route to: use a "
                   "Service without a selector and an EndpointSlice",

@@ -180,7 +180,7 @@ static json_t *list_addresses(struct api *api, const struct service *service)
         (void)json_array_append_new(
             ingress,
             json_pack("{s:o, s:s}", "ip", present_ipv4(service->floating_ip), "ipMode", "VIP"));
-    else if (service->spec->type == MODEL_SERVICE_LOAD_BALANCER &&
+    else if (service->spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER &&
              service->spec->floating_ip == 0 && !service->port_taken && !service->over_budget)
         CORE_MEMBERS_FOREACH (member, api->host.core)
             add_node(service, ingress, member);

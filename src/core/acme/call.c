@@ -7,11 +7,11 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "model/encoding/json_field.h"
 #include "records.h"
 #include "schedule.h"
 #include "session.h"
-#include "base/minmax.h"
 
 /* Time for every ingress proxy to learn a challenge, after its node has. */
 #define PUBLISH_MS (2 * SECOND_MS)
@@ -27,11 +27,11 @@
 struct call {
     struct session session;
     const struct kube_acme_order *before; /* The order when the call began. */
-json_t *order, *status;
-struct model_strings hosts;
-    bool is_invalid;  /* The order is, so no challenge is answered. */
+    json_t *order, *status;
+    struct model_strings hosts;
+    bool is_invalid; /* The order is, so no challenge is answered. */
     bool is_issued;
-uint64_t wait_ms; /* Until the next call, if this one succeeds. */
+    uint64_t wait_ms; /* Until the next call, if this one succeeds. */
 };
 
 static bool has_status(const json_t *resource, const char *status)
@@ -189,12 +189,12 @@ static int take_challenge(struct call *call, const char *host, const json_t *cha
                           json_t *open, struct error *error)
 {
     const char *token = field_text(challenge, "token");
-    const struct kube_acme_challenge *published = KUBE_FIND(call->before->status->challenges, host, host);
-bool is_published = published != NULL && strcmp(published->token, token) == 0;
+    const struct kube_acme_challenge *published =
+        KUBE_FIND(call->before->status->challenges, host, host);
+    bool is_published = published != NULL && strcmp(published->token, token) == 0;
     if (!is_published)
         call->wait_ms = PUBLISH_MS;
-    else if (!published->answered &&
-             answer_challenge(call, host, challenge, error) < 0)
+    else if (!published->answered && answer_challenge(call, host, challenge, error) < 0)
         return -1;
     (void)json_array_append_new(
         open, json_pack("{s:s, s:s, s:o, s:b}", "host", host, "token", token, "keyAuthorization",
@@ -266,7 +266,8 @@ static int finalize(struct call *call, const json_t *order, struct error *error)
 {
     struct buf key = BUF_INIT, der = BUF_INIT, csr = BUF_INIT;
     acme_get_data(call->order, "key", &key);
-    int result = call->session.crypto->create_csr(buf_text(&key), call->hosts.items, call->hosts.count, &der, error);
+    int result = call->session.crypto->create_csr(buf_text(&key), call->hosts.items,
+                                                  call->hosts.count, &der, error);
     base64url_encode(bytes_of_buf(&der), &csr);
     if (result == 0)
         result = session_send(&call->session, field_text(order, "finalize"),
@@ -311,7 +312,7 @@ static int download(struct call *call, const json_t *order, struct error *error)
     if (json_object_set_new(call->status, "chain", json_string(chain)) != 0)
         return error_set(error, ERROR_CORRUPT, "the CA's certificate is not text");
     (void)json_object_set_new(call->status, "state", json_string(ORDER_ISSUED));
-call->is_issued = true;
+    call->is_issued = true;
     (void)json_object_del(call->status, "challenges");
     call->wait_ms = 0;
     call->session.retry_wall_ms = 0; /* No request follows. */
@@ -370,7 +371,8 @@ static void record_error(struct call *call, uint64_t revision, struct error *err
     uint64_t errors_count = count_up(call->status, "errors", call->before->status->errors);
     struct backoff backoff = schedule_after_error(errors_count);
     if (error->code == ERROR_DENIED || errors_count >= ERRORS_MAX) {
-        uint64_t failures_count = count_up(call->status, "failures", call->before->status->failures);
+        uint64_t failures_count =
+            count_up(call->status, "failures", call->before->status->failures);
         backoff = schedule_after_failure(failures_count);
         call->status = json_pack("{s:s, s:I, s:O*}", "state", ORDER_FAILED, "failures",
                                  (json_int_t)failures_count, "records",
@@ -390,9 +392,8 @@ static int call_authority(struct call *call, struct acme_step *step, struct erro
     int result = session_open(&call->session, call->before->status->account_url,
                               buf_text(&step->email), error);
     if (result == 0)
-        result = call->before->status->url[0] == '\0'
-                     ? place(call, step->may_be_placed, error)
-                     : advance(call, error);
+        result = call->before->status->url[0] == '\0' ? place(call, step->may_be_placed, error)
+                                                      : advance(call, error);
     if (result == 0 && !call->is_issued &&
         count_up(call->status, "polls", call->before->status->polls) > POLLS_MAX)
         return error_set(error, ERROR_DENIED, "the CA did not complete the order in time");
@@ -404,16 +405,17 @@ static void continue_order(struct acme_step *step, const struct acme_crypto *cry
 {
     struct error error = ERROR_INIT;
     KUBE_LOCAL_TREE(acme_order, before, step->object);
-KUBE_LOCAL_TREE(acme_provider, provider, step->provider);
-struct call call = {.session = {.crypto = crypto,
-                                    .transport = transport,
-                                    .server = buf_text(&step->server),
-                                    .key = buf_text(&step->account_key)},
-                        .order = step->object,
-                        .status = json_object_get(step->object, "status"),
-                        .before = before, .hosts = {before->spec->hosts.items, min_u64(before->spec->hosts.count, ACME_HOSTS_MAX)},
-.wait_ms = (uint64_t)provider->propagation_seconds *
-                                   SECOND_MS};
+    KUBE_LOCAL_TREE(acme_provider, provider, step->provider);
+    struct call call = {
+        .session = {.crypto = crypto,
+                    .transport = transport,
+                    .server = buf_text(&step->server),
+                    .key = buf_text(&step->account_key)},
+        .order = step->object,
+        .status = json_object_get(step->object, "status"),
+        .before = before,
+        .hosts = {before->spec->hosts.items, min_u64(before->spec->hosts.count, ACME_HOSTS_MAX)},
+        .wait_ms = (uint64_t)provider->propagation_seconds * SECOND_MS};
     int result = step->kind == ACME_STEP_PUBLISH ? records_publish(step, transport, &error)
                                                  : call_authority(&call, step, &error);
     if (result == 0)

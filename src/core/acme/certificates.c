@@ -10,8 +10,8 @@
 #include "model/object/acme.h"
 #include "model/validation/name.h"
 #include "service/ingress.h"
-#include "store/quarantine.h"
 #include "store/loops.h"
+#include "store/quarantine.h"
 
 /* The work of one run: the Services to refresh, and the bytes to decode. A plan costs the size of
  * its Ingress plus PLAN_BYTES. */
@@ -137,10 +137,11 @@ static void mark_ingress(void *context, const char *text)
 /* An order has an entry even if its Ingress is gone, so that it gets deleted. */
 static void mark_order(struct certificates *certificates, const struct store_object *order)
 {
-struct acme_subject subject;
-if (!acme_order_subject(order, &subject)) return;
-add(certificates, subject.namespace_name, subject.ingress, subject.secret);
-mark_in_namespace(certificates, subject.namespace_name, "", subject.secret);
+    struct acme_subject subject;
+    if (!acme_order_subject(order, &subject))
+        return;
+    add(certificates, subject.namespace_name, subject.ingress, subject.secret);
+    mark_in_namespace(certificates, subject.namespace_name, "", subject.secret);
 }
 
 void acme_object_changed(struct certificates *certificates, const struct store *store,
@@ -193,17 +194,15 @@ void acme_members_changed(struct certificates *certificates, boot_ms_t now_boot_
     certificates->due_boot_ms = now_boot_ms;
 }
 
-
-
 static void list_all(struct certificates *certificates, const struct store *store)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_ingress, NULL, prefix))
-mark_ingress(certificates, object->key);
+        mark_ingress(certificates, object->key);
     STORE_OBJECTS_FOREACH (object, store, model_gateway_kinds[MODEL_GATEWAY].key_prefix)
-mark_ingress(certificates, object->key);
+        mark_ingress(certificates, object->key);
     STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_acmeorder, NULL, prefix))
-mark_order(certificates, object);
+        mark_order(certificates, object);
 }
 
 /* Marks the entries whose step has been waiting for a coordinator that this node now replaces. */

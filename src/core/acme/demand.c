@@ -100,7 +100,7 @@ static bool read_issuer(const struct acme_node *node, const char *name, struct d
     if (object == NULL)
         return false;
     demand->issuer = KUBE_OF(acme_issuer, object)->spec;
-demand->server = demand->issuer->server;
+    demand->server = demand->issuer->server;
     demand->issuer_owner = model_owner_reference(&key, object->uid);
     demand->revision = hash64_pair(demand->revision, object->version.hlc);
     return true;
@@ -118,10 +118,9 @@ static void choose_issuer(const struct acme_node *node, struct demand *demand)
                         "Ingress's annotation, or one named " DEFAULT_ISSUER);
         return;
     }
-    demand->server = strstr(name, "staging") != NULL ? MODEL_ACME_LETS_ENCRYPT_STAGING : MODEL_ACME_LETS_ENCRYPT;
+    demand->server =
+        strstr(name, "staging") != NULL ? MODEL_ACME_LETS_ENCRYPT_STAGING : MODEL_ACME_LETS_ENCRYPT;
 }
-
-
 
 /* ---- The Ingress */
 
@@ -136,10 +135,10 @@ static void check(const struct acme_node *node, const struct acme_subject *subje
         (void)records_authorize(node->services, subject->namespace_name, demand->issuer->dns01,
                                 demand->hosts, &demand->dns01, &demand->error);
     KUBE_LOCAL_TREE(owner_reference, owner, demand->issuer_owner);
-(void)json_object_set_new(demand->dns01, "issuer", json_string(owner->name));
-/* An issuer gets a new account when its server changes, or when it is created again. */
-const uint64_t seed = hash64(owner->uid, strlen(owner->uid), 0);
-(void)acme_hex(hash64(demand->server, strlen(demand->server), seed), demand->account);
+    (void)json_object_set_new(demand->dns01, "issuer", json_string(owner->name));
+    /* An issuer gets a new account when its server changes, or when it is created again. */
+    const uint64_t seed = hash64(owner->uid, strlen(owner->uid), 0);
+    (void)acme_hex(hash64(demand->server, strlen(demand->server), seed), demand->account);
 }
 
 void demand_read(const struct acme_node *node, const struct acme_subject *subject,
@@ -149,7 +148,8 @@ void demand_read(const struct acme_node *node, const struct acme_subject *subjec
     struct model_ingress ingress;
     struct arena arena;
     struct demand *demand = ret_demand;
-    *demand = (struct demand){.hosts = json_array(), .issuer = &kube_acme_issuer_spec_unset, .server = ""};
+    *demand = (struct demand){
+        .hosts = json_array(), .issuer = &kube_acme_issuer_spec_unset, .server = ""};
     const struct store_object *object =
         model_ingress_key(subject->namespace_name, subject->ingress, text)
             ? store_object(node->view->store, text)

@@ -14,7 +14,7 @@ struct demand {
     json_t *dns01;
     struct model_acme_request request;
     const struct kube_acme_issuer_spec *issuer; /* Unset for the built-in issuer. */
-const char *server;
+    const char *server;
     json_t *issuer_owner;            /* An owner reference to it; NULL for the built-in issuer. */
     char account[FINGERPRINT_BYTES]; /* The name of the issuer's ACMEAccount. */
     uint64_t revision;               /* Changes with the Ingress and the issuer. */

@@ -9,11 +9,11 @@
 #include "base/hash.h"
 #include "base/memory_auto.h"
 #include "model/encoding/json_field.h"
+#include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "model/validation/name.h"
 #include "schedule.h"
 #include "service/ingress.h"
-#include "model/patch/patch.h"
 
 /* ---- Values */
 
@@ -38,14 +38,14 @@ json_t *acme_message(struct error *error)
 
 void acme_patch(json_t *object, json_t *patch)
 {
-(void)model_patch_merge(object, patch, &ERROR_INIT);
-json_decref(patch);
+    (void)model_patch_merge(object, patch, &ERROR_INIT);
+    json_decref(patch);
 }
 
 void acme_get_data(const json_t *object, const char *name, struct buf *value)
 {
-KUBE_LOCAL_TREE(secret, secret, object);
-base64_decode(model_pairs_text(&secret->data, name), value);
+    KUBE_LOCAL_TREE(secret, secret, object);
+    base64_decode(model_pairs_text(&secret->data, name), value);
 }
 
 void acme_set_data(json_t *object, const char *name, const char *value)
@@ -96,16 +96,16 @@ json_t *order_new(const struct acme_subject *subject, const char *account, json_
 bool acme_order_subject(const struct store_object *order, struct acme_subject *ret_subject)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-const struct kube_acme_order_spec *spec = KUBE_OF(acme_order, order)->spec;
-const char *secret = spec->secret, *slash = strchr(secret, '/');
-if (slash == NULL || strlen(secret) >= sizeof(key) || strlen(spec->ingress) >= sizeof(ret_subject->ingress))
+    const struct kube_acme_order_spec *spec = KUBE_OF(acme_order, order)->spec;
+    const char *secret = spec->secret, *slash = strchr(secret, '/');
+    if (slash == NULL || strlen(secret) >= sizeof(key) ||
+        strlen(spec->ingress) >= sizeof(ret_subject->ingress))
         return false;
     (void)snprintf(ret_subject->namespace_name, sizeof(ret_subject->namespace_name), "%.*s",
                    (int)(slash - secret), secret);
     (void)snprintf(ret_subject->secret, sizeof(ret_subject->secret), "%s", slash + 1);
     (void)snprintf(ret_subject->ingress, sizeof(ret_subject->ingress), "%s", spec->ingress);
-return
-           model_is_namespace_name(ret_subject->namespace_name) &&
+    return model_is_namespace_name(ret_subject->namespace_name) &&
            model_may_be_name(&model_kind_secret, ret_subject->secret) &&
            model_ingress_key(ret_subject->namespace_name, ret_subject->ingress, key);
 }
@@ -122,16 +122,17 @@ wall_ms_t order_time(wall_ms_t wall_ms, wall_ms_t now_wall_ms)
 
 void order_set_time(json_t *status, const char *field, wall_ms_t wall_ms)
 {
-    field_set_time(status, field,
-                   (wall_ms + SECOND_MS - 1) / SECOND_MS * SECOND_MS);
+    field_set_time(status, field, (wall_ms + SECOND_MS - 1) / SECOND_MS * SECOND_MS);
 }
 
-wall_ms_t order_next_attempt(const struct kube_acme_order_status *status, uint64_t revision, wall_ms_t now_wall_ms)
+wall_ms_t order_next_attempt(const struct kube_acme_order_status *status, uint64_t revision,
+                             wall_ms_t now_wall_ms)
 {
     char current[FINGERPRINT_BYTES];
     const char *failed = status->revision;
     bool was_edited = failed[0] != '\0' && strcmp(failed, acme_hex(revision, current)) != 0;
-    return order_time(was_edited ? status->earliest_attempt_wall_ms : status->next_attempt_wall_ms, now_wall_ms);
+    return order_time(was_edited ? status->earliest_attempt_wall_ms : status->next_attempt_wall_ms,
+                      now_wall_ms);
 }
 
 void acme_each_challenge(const struct store *store, const struct services *services,
@@ -139,12 +140,14 @@ void acme_each_challenge(const struct store *store, const struct services *servi
                          acme_challenge_visit *visit, void *context)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct kube_acme_order *order = KUBE_OF(acme_order, store_object(store, acme_order_key(namespace_name, secret, key)));
-if (strcmp(order->spec->ingress, ingress) != 0) return;
-for (size_t i = 0; i < order->status->challenges.count && i < ACME_HOSTS_MAX; i++) {
-const struct kube_acme_challenge *challenge = order->status->challenges.items[i];
-const char *host = challenge->host, *token = challenge->token;
-const char *response = challenge->key_authorization;
+    const struct kube_acme_order *order =
+        KUBE_OF(acme_order, store_object(store, acme_order_key(namespace_name, secret, key)));
+    if (strcmp(order->spec->ingress, ingress) != 0)
+        return;
+    for (size_t i = 0; i < order->status->challenges.count && i < ACME_HOSTS_MAX; i++) {
+        const struct kube_acme_challenge *challenge = order->status->challenges.items[i];
+        const char *host = challenge->host, *token = challenge->token;
+        const char *response = challenge->key_authorization;
         const char *owner = services_host_owner(services, host);
         if (owner != NULL && strcmp(owner, namespace_name) == 0 &&
             strlen(token) <= ACME_TOKEN_BYTES_MAX && strlen(response) <= 2 * ACME_TOKEN_BYTES_MAX)

@@ -2,8 +2,8 @@
 #ifndef SHOAL_ACME_ORDER_H
 #define SHOAL_ACME_ORDER_H
 
-#include "plan.h"
 #include "model/kube/shoal.h"
+#include "plan.h"
 
 #define ORDER_PENDING "Pending" /* The CA may have an order. */
 #define ORDER_ISSUED  "Issued"  /* The certificate is not in the Secret yet. */
@@ -23,7 +23,8 @@ wall_ms_t order_time(wall_ms_t wall_ms, wall_ms_t now_wall_ms);
 /* Sets a time in the status, rounded up to a second. */
 void order_set_time(json_t *status, const char *field, wall_ms_t wall_ms);
 /* Returns when to continue, given the current revision of the Ingress and the issuer. */
-wall_ms_t order_next_attempt(const struct kube_acme_order_status *status, uint64_t revision, wall_ms_t now_wall_ms);
+wall_ms_t order_next_attempt(const struct kube_acme_order_status *status, uint64_t revision,
+                             wall_ms_t now_wall_ms);
 
 /* Formats a hash as 16 hex digits. Returns `text`. */
 const char *acme_hex(uint64_t hash, char text[static FINGERPRINT_BYTES]);

@@ -7,11 +7,11 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 #include "planner.h"
 #include "records.h"
 #include "store/quarantine.h"
-#include "model/encoding/json_slice.h"
 
 /* The longest wait, which bounds the effect of a clock change. */
 #define IDLE_MS (10 * MINUTE_MS)
@@ -59,13 +59,16 @@ bool planner_acts_on(struct planner *planner, const struct stored *target)
 
 bool planner_order_fits(const struct planner *planner)
 {
-const struct kube_acme_order_spec *spec = planner->ordered->spec;
-const struct demand *demand = &planner->demand;
-json_auto_t *dns01 = slice_parse(spec->dns01->json);
-size_t count = 0;
-KUBE_FOREACH (host, spec->hosts)
-if (strcmp(host, json_text(json_array_get(demand->hosts, count++))) != 0) return false;
-return count == json_array_size(demand->hosts) && (dns01 == demand->dns01 || json_equal(dns01, demand->dns01)) && strcmp(spec->account, demand->account) == 0;
+    const struct kube_acme_order_spec *spec = planner->ordered->spec;
+    const struct demand *demand = &planner->demand;
+    json_auto_t *dns01 = slice_parse(spec->dns01->json);
+    size_t count = 0;
+    KUBE_FOREACH (host, spec->hosts)
+        if (strcmp(host, json_text(json_array_get(demand->hosts, count++))) != 0)
+            return false;
+    return count == json_array_size(demand->hosts) &&
+           (dns01 == demand->dns01 || json_equal(dns01, demand->dns01)) &&
+           strcmp(spec->account, demand->account) == 0;
 }
 
 /* Reads and decrypts the object whose key is set. */
@@ -82,9 +85,9 @@ static void read_stored(struct planner *planner, struct stored *stored)
     stored->hlc = object->version.hlc;
     stored->json = model_body_parse(object->body);
     if (host->open == NULL || host->open(host->context, stored->key, stored->json, &error) == 0) {
-stored->object = object;
-return;
-}
+        stored->object = object;
+        return;
+    }
     planner->unreadable = error;
     json_decref(stored->json);
     stored->json = NULL;
@@ -112,7 +115,7 @@ static bool read_provider(struct planner *planner, const struct kube_acme_dns01 
     if (name[0] != '\0' && planner->credentials.json == NULL)
         return false;
     KUBE_LOCAL_TREE(acme_provider, credentials, planner->credentials.json);
-planner->provider = slice_parse(dns01->json);
+    planner->provider = slice_parse(dns01->json);
     (void)json_object_del(planner->provider, "domains");
     (void)json_object_set_new(planner->provider, "data", slice_parse(credentials->data->json));
     planner->demand.revision = hash64_pair(planner->demand.revision, planner->credentials.hlc);
@@ -181,13 +184,13 @@ static wall_ms_t due_time(const struct planner *planner)
     const struct kube_acme_order *order = planner->ordered;
     const char *hosts[ACME_HOSTS_MAX];
     size_t count = 0;
-for (; count < json_array_size(planner->demand.hosts) && count < ACME_HOSTS_MAX; count++) hosts[count] = json_text(json_array_get(planner->demand.hosts, count));
+    for (; count < json_array_size(planner->demand.hosts) && count < ACME_HOSTS_MAX; count++)
+        hosts[count] = json_text(json_array_get(planner->demand.hosts, count));
     if (planner->validity.end_wall_ms == 0 || has_other_issuer(planner) ||
         !planner->node->host->crypto->covers(buf_text(&planner->chain), hosts, count))
         return 0;
     /* A node whose clock is behind must not abandon a renewal that its predecessor began. */
-    if (planner_order_fits(planner) &&
-        strcmp(order->status->replaces, planner->fingerprint) == 0)
+    if (planner_order_fits(planner) && strcmp(order->status->replaces, planner->fingerprint) == 0)
         return 0;
     wall_ms_t due_wall_ms = schedule_renewal(planner->validity, &planner->demand.request);
     wall_ms_t renewable_wall_ms = 0;
@@ -205,11 +208,14 @@ static void install(struct planner *planner, wall_ms_t end_wall_ms)
     struct buf key = BUF_INIT;
     if (planner->secret.json == NULL)
         planner->secret.json =
-            json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "apiVersion", "v1", "kind", "Secret",
-                      "type", "kubernetes.io/tls", "metadata", "namespace", subject->namespace_name,
-                      "name", subject->secret);
+            json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "apiVersion", "v1", "kind", "Secret", "type",
+                      "kubernetes.io/tls", "metadata", "namespace", subject->namespace_name, "name",
+                      subject->secret);
     json_t *secret = planner->secret.json;
-acme_patch(secret, json_pack("{s:{s:{s:s, s:s}}}", "metadata", "annotations", MODEL_ANNOTATION_ACME_SERVER, planner->demand.server, MODEL_ANNOTATION_ACME_FINGERPRINT, acme_fingerprint(chain, fingerprint)));
+    acme_patch(secret,
+               json_pack("{s:{s:{s:s, s:s}}}", "metadata", "annotations",
+                         MODEL_ANNOTATION_ACME_SERVER, planner->demand.server,
+                         MODEL_ANNOTATION_ACME_FINGERPRINT, acme_fingerprint(chain, fingerprint)));
     acme_get_data(planner->order.json, "key", &key);
     acme_set_data(secret, "tls.key", buf_text(&key));
     acme_set_data(secret, "tls.crt", chain);
@@ -279,7 +285,8 @@ static bool is_waiting(struct planner *planner)
     const struct kube_acme_order *order = planner->ordered;
     const char *message = order->status->message;
     wall_ms_t now_wall_ms = planner->node->view->now.wall_ms;
-    wall_ms_t next_wall_ms = order_next_attempt(order->status, planner->demand.revision, now_wall_ms);
+    wall_ms_t next_wall_ms =
+        order_next_attempt(order->status, planner->demand.revision, now_wall_ms);
     if (order->status->revision[0] != '\0')
         planner_report(planner, "%s; the next attempt is at %s", message,
                        timestamp_format(next_wall_ms, time));
@@ -293,7 +300,8 @@ static bool is_waiting(struct planner *planner)
 
 static void obtain(struct planner *planner)
 {
-    const struct kube_acme_order *order = planner_order_fits(planner) ? planner->ordered : &kube_acme_order_unset;
+    const struct kube_acme_order *order =
+        planner_order_fits(planner) ? planner->ordered : &kube_acme_order_unset;
     struct validity issued = {0};
     planner->plan->is_ordering = true;
     if (order->is_set && is_waiting(planner))
@@ -317,9 +325,9 @@ static void maintain(struct planner *planner)
     const struct kube_acme_order *order = planner->ordered;
     char issued[FINGERPRINT_BYTES];
     wall_ms_t due_wall_ms = due_time(planner);
-    bool is_installed = order_is(order, ORDER_ISSUED) &&
-                        strcmp(acme_fingerprint(order->status->chain, issued),
-                               planner->fingerprint) == 0;
+    bool is_installed =
+        order_is(order, ORDER_ISSUED) &&
+        strcmp(acme_fingerprint(order->status->chain, issued), planner->fingerprint) == 0;
     if (!is_installed && planner->node->view->now.wall_ms >= due_wall_ms) {
         obtain(planner);
         return;
@@ -344,8 +352,7 @@ static void withdraw_records(struct planner *planner)
     planner->plan->is_ordering = order_is(planner->ordered, ORDER_ISSUED);
     if (!planner_acts_on(planner, &planner->order))
         return;
-    read_named(planner, MODEL_KIND_ACMEISSUER, "",
-               planner->ordered->spec->dns01->issuer, &issuer);
+    read_named(planner, MODEL_KIND_ACMEISSUER, "", planner->ordered->spec->dns01->issuer, &issuer);
     (void)read_provider(planner, KUBE_OF(acme_issuer, issuer.object)->spec->dns01);
     json_decref(issuer.json);
     planner->plan->action = ACME_CALL;
@@ -361,7 +368,8 @@ static void release(struct planner *planner)
     if (!is_own_order(planner))
         return;
     wall_ms_t unused_wall_ms = (planner->order.hlc >> HLC_COUNTER_BITS) + UNUSED_MS;
-    wall_ms_t next_wall_ms = order_time(planner->ordered->status->next_attempt_wall_ms, now_wall_ms);
+    wall_ms_t next_wall_ms =
+        order_time(planner->ordered->status->next_attempt_wall_ms, now_wall_ms);
     wall_ms_t end_wall_ms = unused_wall_ms > next_wall_ms ? unused_wall_ms : next_wall_ms;
     if (now_wall_ms < end_wall_ms) {
         planner_wake(planner, end_wall_ms);
@@ -378,8 +386,7 @@ static bool is_left_to_other(struct planner *planner)
     struct demand demand;
     if (planner->order.json == NULL || is_own_order(planner))
         return false;
-    (void)snprintf(other.ingress, sizeof(other.ingress), "%s",
-                   planner->ordered->spec->ingress);
+    (void)snprintf(other.ingress, sizeof(other.ingress), "%s", planner->ordered->spec->ingress);
     demand_read(planner->node, &other, &demand);
     bool is_taken = demand_is_valid(&demand);
     for (size_t i = 0; i < json_array_size(planner->demand.hosts) && is_taken; i++) {
@@ -431,7 +438,7 @@ void acme_plan(const struct acme_node *node, const struct acme_subject *subject,
             node->view->coordinator(node->view->context, planner.order.key) == node->id};
     demand_read(node, subject, &planner.demand);
     read_stored(&planner, &planner.order);
-planner.ordered = KUBE_OF(acme_order, planner.order.object);
+    planner.ordered = KUBE_OF(acme_order, planner.order.object);
     if (planner.demand.is_served) {
         read_certificate(&planner);
         watch_expiry(&planner);

@@ -9,7 +9,7 @@ struct stored {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *json; /* Decrypted; NULL if the object does not exist or cannot be read. */
     const struct store_object *object; /* NULL in the same cases. */
-uint64_t hlc; /* Its version, or 0. */
+    uint64_t hlc;                      /* Its version, or 0. */
 };
 
 struct planner {
@@ -20,9 +20,9 @@ struct planner {
     struct demand demand;
     struct stored secret, order, account;
     const struct kube_acme_order *ordered; /* `order`, decoded. */
-struct stored credentials; /* The Secret of the DNS provider. */
-    struct error unreadable;   /* Set if one of these exists but cannot be read. */
-    json_t *provider;          /* See `struct acme_step`. */
+    struct stored credentials;             /* The Secret of the DNS provider. */
+    struct error unreadable;               /* Set if one of these exists but cannot be read. */
+    json_t *provider;                      /* See `struct acme_step`. */
     /* The Secret's certificate. */
     struct buf chain;
     char fingerprint[FINGERPRINT_BYTES];

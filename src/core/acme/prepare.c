@@ -10,9 +10,9 @@
 
 /* A limit for each namespace. The account stores their token buckets in `status.FIELD`. */
 struct budget {
-const char *field, *setting, *unit;
-uint64_t limit, period_ms;
-struct kube_acme_bucket_map buckets;
+    const char *field, *setting, *unit;
+    uint64_t limit, period_ms;
+    struct kube_acme_bucket_map buckets;
 };
 
 static bool is_retry(const struct planner *planner)
@@ -26,15 +26,12 @@ static bool is_renewal(const struct planner *planner)
     const struct kube_acme_order *order = planner->ordered;
     const wall_ms_t renewable_wall_ms = order->status->renewable_wall_ms;
     return planner_order_fits(planner) && order_is(order, ORDER_VALID) &&
-           strcmp(order->status->server,
-                  planner->demand.server) == 0 &&
-           renewable_wall_ms != 0 &&
+           strcmp(order->status->server, planner->demand.server) == 0 && renewable_wall_ms != 0 &&
            planner->node->view->now.wall_ms >= renewable_wall_ms;
 }
 
-
-
-static void report_spent(struct planner *planner, const struct budget *budget, wall_ms_t until_wall_ms)
+static void report_spent(struct planner *planner, const struct budget *budget,
+                         wall_ms_t until_wall_ms)
 {
     char time[TIMESTAMP_TEXT_BYTES_MAX];
     bool ends = until_wall_ms != WALL_MS_NEVER;
@@ -49,38 +46,42 @@ static void report_spent(struct planner *planner, const struct budget *budget, w
 /* Takes one token, and forgets the buckets that are full. Returns false if there is none. */
 static bool charge(struct planner *planner, const struct budget *budget)
 {
-const char *namespace_name = planner->subject->namespace_name;
-const wall_ms_t now_wall_ms = planner->node->view->now.wall_ms;
-struct bucket bucket = {.limit = budget->limit, .period_ms = budget->period_ms};
-json_auto_t *changes = json_object();
-KUBE_FOREACH (stored, budget->buckets) {
-if (strcmp(stored.key, namespace_name) == 0) {
-bucket.full_wall_ms = stored.value->full_wall_ms;
-bucket.previous_limit = stored.value->limit;
-} else if (stored.value->full_wall_ms <= now_wall_ms) {
-(void)json_object_set_new(changes, stored.key, json_null());
-}
-}
-wall_ms_t until_wall_ms = bucket_take(&bucket, now_wall_ms);
-if (until_wall_ms != 0) {
-report_spent(planner, budget, until_wall_ms);
-return false;
-}
-(void)json_object_set_new(changes, namespace_name, json_pack("{s:I, s:I}", "full", (json_int_t)bucket.full_wall_ms, "limit", (json_int_t)bucket.limit));
-acme_patch(planner->account.json, json_pack("{s:{s:O}}", "status", budget->field, changes));
-return true;
+    const char *namespace_name = planner->subject->namespace_name;
+    const wall_ms_t now_wall_ms = planner->node->view->now.wall_ms;
+    struct bucket bucket = {.limit = budget->limit, .period_ms = budget->period_ms};
+    json_auto_t *changes = json_object();
+    KUBE_FOREACH (stored, budget->buckets) {
+        if (strcmp(stored.key, namespace_name) == 0) {
+            bucket.full_wall_ms = stored.value->full_wall_ms;
+            bucket.previous_limit = stored.value->limit;
+        } else if (stored.value->full_wall_ms <= now_wall_ms) {
+            (void)json_object_set_new(changes, stored.key, json_null());
+        }
+    }
+    wall_ms_t until_wall_ms = bucket_take(&bucket, now_wall_ms);
+    if (until_wall_ms != 0) {
+        report_spent(planner, budget, until_wall_ms);
+        return false;
+    }
+    (void)json_object_set_new(changes, namespace_name,
+                              json_pack("{s:I, s:I}", "full", (json_int_t)bucket.full_wall_ms,
+                                        "limit", (json_int_t)bucket.limit));
+    acme_patch(planner->account.json, json_pack("{s:{s:O}}", "status", budget->field, changes));
+    return true;
 }
 
 /* Charges this node's copy of the account. Returns false if a budget is spent. */
 static bool charge_all(struct planner *planner)
 {
-const struct kube_acme_issuer_spec *issuer = planner->demand.issuer;
-const struct kube_acme_account *account = KUBE_OF(acme_account, planner->account.object);
-const struct budget budgets[] = {
-{"orders", "namespaceOrdersPerHour", "orders per hour", issuer->namespace_orders_per_hour, HOUR_MS, account->status->orders},
-{"certificates", "namespaceCertificatesPerWeek", "new certificates per week", issuer->namespace_certificates_per_week, WEEK_MS, account->status->certificates},
-};
-return charge(planner, &budgets[0]) && (is_retry(planner) || charge(planner, &budgets[1]));
+    const struct kube_acme_issuer_spec *issuer = planner->demand.issuer;
+    const struct kube_acme_account *account = KUBE_OF(acme_account, planner->account.object);
+    const struct budget budgets[] = {
+        {"orders", "namespaceOrdersPerHour", "orders per hour", issuer->namespace_orders_per_hour,
+         HOUR_MS, account->status->orders},
+        {"certificates", "namespaceCertificatesPerWeek", "new certificates per week",
+         issuer->namespace_certificates_per_week, WEEK_MS, account->status->certificates},
+    };
+    return charge(planner, &budgets[0]) && (is_retry(planner) || charge(planner, &budgets[1]));
 }
 
 /* Writes the object with a new key, which the driver generates because the core has no entropy. */
@@ -105,10 +106,13 @@ static void record_intent(struct planner *planner)
     const struct kube_acme_order_status *old = planner->ordered->status;
     json_auto_t *order = order_new(planner->subject, planner->demand.account, planner->demand.hosts,
                                    planner->demand.dns01);
-    json_t *status = json_pack("{s:s, s:s}", "state", ORDER_PENDING, "replaces", planner->fingerprint);
-if (is_retry(planner)) acme_patch(status, json_pack("{s:I, s:s}", "failures", (json_int_t)old->failures, "message", old->message));
-(void)json_object_set_new(order, "status", status);
-order_set_time(status, "nextAttempt", planner->node->view->now.wall_ms + PLACE_MS);
+    json_t *status =
+        json_pack("{s:s, s:s}", "state", ORDER_PENDING, "replaces", planner->fingerprint);
+    if (is_retry(planner))
+        acme_patch(status, json_pack("{s:I, s:s}", "failures", (json_int_t)old->failures, "message",
+                                     old->message));
+    (void)json_object_set_new(order, "status", status);
+    order_set_time(status, "nextAttempt", planner->node->view->now.wall_ms + PLACE_MS);
     write_with_key(planner->plan, order);
     planner->plan->progress = ACME_RECORDED;
     planner->plan->reason = "CertificateOrdered";

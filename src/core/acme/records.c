@@ -3,14 +3,15 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "service/ingress.h"
 #include "base/json_text.h"
 #include "model/encoding/json_slice.h"
+#include "service/ingress.h"
 
 /* ---- Permissions */
 
 /* Returns the longest of the domains that is the host or one of its ancestors, or NULL. */
-static const struct kube_acme_domain *find_domain(const struct kube_acme_dns01 *dns01, const char *host)
+static const struct kube_acme_domain *find_domain(const struct kube_acme_dns01 *dns01,
+                                                  const char *host)
 {
     const struct kube_acme_domain *domain = KUBE_FIND(dns01->domains, name, host);
     while (domain == NULL && (host = strchr(host, '.')) != NULL)
@@ -20,10 +21,12 @@ static const struct kube_acme_domain *find_domain(const struct kube_acme_dns01 *
 
 static bool is_granted(const struct kube_acme_domain *domain, const char *namespace_name)
 {
-    return model_strings_contain(&domain->namespaces, namespace_name) || model_strings_contain(&domain->namespaces, "*");
+    return model_strings_contain(&domain->namespaces, namespace_name) ||
+           model_strings_contain(&domain->namespaces, "*");
 }
 
-static int fail_without_grant(const struct kube_acme_domain *domain, const char *host, struct error *error)
+static int fail_without_grant(const struct kube_acme_domain *domain, const char *host,
+                              struct error *error)
 {
     return error_set(
         error, ERROR_DENIED,
@@ -33,15 +36,15 @@ static int fail_without_grant(const struct kube_acme_domain *domain, const char 
 
 /* The key of a wildcard must not be valid for a name that is someone else's. */
 static int check_wildcard(const struct services *services, const char *namespace_name,
-                          const struct kube_acme_dns01 *dns01, const char *wildcard, struct error *error)
+                          const struct kube_acme_dns01 *dns01, const char *wildcard,
+                          struct error *error)
 {
     const char *foreign = services_foreign_host_under(services, wildcard, namespace_name);
     if (foreign != NULL)
         return error_set(error, ERROR_DENIED, "%s covers %s, which belongs to the namespace %s",
                          wildcard, foreign, services_host_owner(services, foreign));
     KUBE_FOREACH (domain, dns01->domains)
-        if (ingress_wildcard_covers(wildcard, domain->name) &&
-            !is_granted(domain, namespace_name))
+        if (ingress_wildcard_covers(wildcard, domain->name) && !is_granted(domain, namespace_name))
             return fail_without_grant(domain, wildcard, error);
     return 0;
 }
@@ -83,8 +86,7 @@ static int change_record(const struct acme_step *step, const struct acme_transpo
     const bool adds = step->kind == ACME_STEP_PUBLISH;
     buf_auto_t name = BUF_INIT;
     buf_printf(&name, "_acme-challenge.%s", host + (host[0] == '*' ? strlen("*.") : 0));
-    const struct acme_record change = {buf_text(&name), record->key_authorization,
-                                       adds};
+    const struct acme_record change = {buf_text(&name), record->key_authorization, adds};
     if (step->provider == NULL)
         (void)error_set(error, ERROR_NOT_FOUND, "the ACMEIssuer or its Secret is gone");
     else if (transport->change_record(transport->context, step->provider, &change, error) == 0)
@@ -97,23 +99,24 @@ static int change_record(const struct acme_step *step, const struct acme_transpo
 int records_publish(const struct acme_step *step, const struct acme_transport *transport,
                     struct error *error)
 {
-KUBE_LOCAL_TREE(acme_order, order, step->object);
-json_t *records = json_array();
-int result = 0;
-KUBE_FOREACH (record, order->status->records) {
-json_t *next = slice_parse(record->json);
-if (result == 0 && strcmp(record->state, RECORD_WANTED) == 0 && (result = change_record(step, transport, record, error)) == 0)
-(void)json_object_set_new(next, "state", json_string(RECORD_PUBLISHED));
-(void)json_array_append_new(records, next);
-}
-acme_patch(step->object, json_pack("{s:{s:o}}", "status", "records", records));
-return result;
+    KUBE_LOCAL_TREE(acme_order, order, step->object);
+    json_t *records = json_array();
+    int result = 0;
+    KUBE_FOREACH (record, order->status->records) {
+        json_t *next = slice_parse(record->json);
+        if (result == 0 && strcmp(record->state, RECORD_WANTED) == 0 &&
+            (result = change_record(step, transport, record, error)) == 0)
+            (void)json_object_set_new(next, "state", json_string(RECORD_PUBLISHED));
+        (void)json_array_append_new(records, next);
+    }
+    acme_patch(step->object, json_pack("{s:{s:o}}", "status", "records", records));
+    return result;
 }
 
 void records_withdraw(const struct acme_step *step, const struct acme_transport *transport)
 {
     KUBE_LOCAL_TREE(acme_order, order, step->object);
-json_t *status = json_pack("{s:n}", "records");
+    json_t *status = json_pack("{s:n}", "records");
     struct error error = ERROR_INIT;
     KUBE_FOREACH (record, order->status->records)
         if (change_record(step, transport, record, &error) < 0)

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/backoff.h"
 #include "base/minmax.h"
 #include "model/units/timestamp.h"
-#include "base/backoff.h"
 
 static uint64_t lifetime_of(struct validity validity)
 {
@@ -29,8 +29,6 @@ wall_ms_t schedule_warning(struct validity validity)
 {
     return validity.end_wall_ms - min_u64(lifetime_of(validity) / 6, 14 * DAY_MS);
 }
-
-
 
 uint64_t schedule_poll_ms(uint64_t count)
 {

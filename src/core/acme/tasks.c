@@ -83,11 +83,11 @@ void acme_take_event(struct certificates *certificates, struct instant now,
     json_auto_t *object = json_deep_copy(result->object);
     buf_auto_t warning = BUF_INIT;
     KUBE_LOCAL_TREE(acme_order, order, object);
-buf_append_text(&warning, order->status->warning);
-if (warning.size_bytes > 0) {
-acme_patch(object, json_pack("{s:{s:n}}", "status", "warning"));
-record_event(output->effects, task->certificate, true, "RecordNotRemoved", &warning);
-}
+    buf_append_text(&warning, order->status->warning);
+    if (warning.size_bytes > 0) {
+        acme_patch(object, json_pack("{s:{s:n}}", "status", "warning"));
+        record_event(output->effects, task->certificate, true, "RecordNotRemoved", &warning);
+    }
     plan_write(&task->plan, object);
     submit(task, now, output);
 }

@@ -13,6 +13,7 @@
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/status_register.h"
 #include "model/validation/canonical.h"
 #include "service/floating.h"
@@ -21,7 +22,6 @@
 #include "store/hlc.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
-#include "model/kube/shoal.h"
 
 /* The work of one run: the Services to refresh, and the bytes to read. An object costs the size of
  * its status plus OBJECT_BYTES, and a certificate its size plus CERTIFICATE_BYTES. */
@@ -158,8 +158,8 @@ static bool has_certificate(void *context, const struct model_gateway_ref *ref)
     if (host->open != NULL && host->open(host->context, text, secret, &ignored) < 0)
         return false;
     KUBE_LOCAL_TREE(secret, opened, secret);
-base64_decode(model_pairs_text(&opened->data, "tls.crt"), &chain);
-return model_pairs_text(&opened->data, "tls.key")[0] != '\0'  &&
+    base64_decode(model_pairs_text(&opened->data, "tls.crt"), &chain);
+    return model_pairs_text(&opened->data, "tls.key")[0] != '\0' &&
            host->crypto->read_validity(buf_text(&chain), &begin_wall_ms, &end_wall_ms);
 }
 
@@ -196,12 +196,11 @@ static char *dump_status(const struct store_object *object, const struct store_o
     const struct kube_gateway_object *old = KUBE_OF(gateway_object, stored);
     const uint64_t revision =
         max_u64(object->version.hlc, stored != NULL ? stored->version.hlc : 0);
-    const uint64_t after_ms =
-        max_u64(hlc_wall_ms(revision), old->after + 1);
-    json_auto_t *body = json_pack(
-        "{s:I, s:s, s:o*, s:s, s:o}", "after", (json_int_t)after_ms, "apiVersion",
-        KUBE_OF(gateway_object, object)->api_version, "metadata",
-        slice_parse(old->metadata), "object", object->key, "status", status);
+    const uint64_t after_ms = max_u64(hlc_wall_ms(revision), old->after + 1);
+    json_auto_t *body =
+        json_pack("{s:I, s:s, s:o*, s:s, s:o}", "after", (json_int_t)after_ms, "apiVersion",
+                  KUBE_OF(gateway_object, object)->api_version, "metadata",
+                  slice_parse(old->metadata), "object", object->key, "status", status);
     return model_dump_generated(body, ret_size_bytes);
 }
 

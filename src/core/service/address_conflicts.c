@@ -76,7 +76,7 @@ static size_t put_requests(struct entry *entry, struct request *requests)
             requests[count++] = request;
             request.replaced = false;
         }
-        if (spec->type == MODEL_SERVICE_LOAD_BALANCER && spec->floating_ip == 0) {
+        if (spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec->floating_ip == 0) {
             request.value = port->port;
             request.wall_ms =
                 service_port_request(&entry->value, port->protocol, port->port).wall_ms;

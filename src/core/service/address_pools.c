@@ -11,9 +11,9 @@
 #include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "services_internal.h"
+#include "store/loops.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
-#include "store/loops.h"
 
 /* ---- Pools */
 
@@ -31,22 +31,18 @@ void services_free_pools(struct services *services)
     mem_free(services->floating);
 }
 
-
-
-
-
 void services_read_pools(struct services *services, const struct store *store)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     clear_pools(services);
     STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
-    MEM_GROW(services->pools, services->pools_count, services->pools_capacity);
-    store_enter(store, object->key);
-    if (model_address_pool_decode(object->body, &services->pools[services->pools_count],
-                                  &ERROR_INIT) == 0)
-        services->pools_count++;
-    store_leave(store);
-}
+        MEM_GROW(services->pools, services->pools_count, services->pools_capacity);
+        store_enter(store, object->key);
+        if (model_address_pool_decode(object->body, &services->pools[services->pools_count],
+                                      &ERROR_INIT) == 0)
+            services->pools_count++;
+        store_leave(store);
+    }
     services->pools_stale = false;
     services->addresses_stale = true;
 }

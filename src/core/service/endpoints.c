@@ -104,7 +104,8 @@ static const char *hostname_of(struct gathering *gathering, const struct pod_tem
 }
 
 /* Returns false once the budget is spent. */
-static bool add_endpoint(struct gathering *gathering, const struct workload *workload, const struct wire_assignment *assignment)
+static bool add_endpoint(struct gathering *gathering, const struct workload *workload,
+                         const struct wire_assignment *assignment)
 {
     const struct pod_template *pod_template = services_template(workload, assignment);
     uint32_t ip = services_ip_of(assignment);
@@ -184,8 +185,6 @@ static void add_group(struct gathering *gathering, const struct model_endpoint_g
     }
 }
 
-
-
 /* Removes duplicates from the sorted endpoints. An address may be in both an Endpoints object and a
  * slice. */
 static void drop_repeated(struct gathering *gathering)
@@ -257,14 +256,19 @@ static void gather(const struct services *services, const struct services_source
         if (!selected || strcmp(workload->namespace_name, entry->namespace_name) != 0)
             continue;
         STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = workload->uid)
-if (!add_endpoint(gathering, workload, assignment)) break;
+            if (!add_endpoint(gathering, workload, assignment))
+                break;
     }
-    for (size_t i = services_manual_index(services, entry->namespace_name, ""); i < services->manual_count; i++) {
-const struct manual *manual = &services->manual[i];
-if (strcmp(manual->namespace_name, entry->namespace_name) != 0) break;
-if (strcmp(manual->spec.service, entry->name) == 0 && (!manual->is_endpoints || entry->spec.selector.count == 0))
-for (size_t j = 0; j < manual->spec.groups_count; j++) add_group(gathering, &manual->spec.groups[j]);
-}
+    for (size_t i = services_manual_index(services, entry->namespace_name, "");
+         i < services->manual_count; i++) {
+        const struct manual *manual = &services->manual[i];
+        if (strcmp(manual->namespace_name, entry->namespace_name) != 0)
+            break;
+        if (strcmp(manual->spec.service, entry->name) == 0 &&
+            (!manual->is_endpoints || entry->spec.selector.count == 0))
+            for (size_t j = 0; j < manual->spec.groups_count; j++)
+                add_group(gathering, &manual->spec.groups[j]);
+    }
 }
 
 static size_t rules_cost(const struct model_service *spec, size_t endpoints_count)
@@ -275,7 +279,7 @@ static size_t rules_cost(const struct model_service *spec, size_t endpoints_coun
     size_t cost = spec->all_ports ? PORT_COST + buckets : 0;
     for (size_t i = 0; i < spec->ports_count; i++) {
         size_t frontends = (size_t)(spec->cluster_ip != 0) + (spec->ports[i].node_port != 0) +
-                           (spec->type == MODEL_SERVICE_LOAD_BALANCER);
+                           (spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER);
         cost += PORT_COST + frontends * (buckets + spec->sources_count);
     }
     return cost;

@@ -136,7 +136,7 @@ static bool explain_port(const struct services *services, const struct service *
 bool service_why(const struct services *services, const struct service *service, struct buf *text)
 {
     size_t ready_count = 0;
-    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME)
+    if (service->spec->type == KUBE_SERVICE_TYPE_EXTERNAL_NAME)
         return false;
     if (service->over_budget) {
         buf_append_text(text, "the Services of its namespace exceed their budget; use fewer "

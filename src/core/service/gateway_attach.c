@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "model/decode/workload.h"
+#include "model/kube/shoal.h"
 #include "services_internal.h"
 #include "store/objects.h"
 
@@ -90,7 +90,6 @@ struct attacher {
     bool has_labels;
     struct model_pairs labels;
     struct model_pair name_label;
-    void *labels_memory;
 };
 
 static const struct model_pairs *namespace_labels(struct attacher *attacher, const char *name)
@@ -106,15 +105,13 @@ static const struct model_pairs *namespace_labels(struct attacher *attacher, con
     attacher->has_labels = true;
     /* Built-in namespaces are not stored, but every namespace has this label. */
     attacher->name_label = (struct model_pair){"kubernetes.io/metadata.name", name};
-    attacher->labels = object != NULL ? model_labels_decode(object->body, &attacher->labels_memory)
+    attacher->labels = object != NULL ? KUBE_METADATA(object)->labels
                                       : (struct model_pairs){&attacher->name_label, 1};
     return &attacher->labels;
 }
 
 static void attacher_reset(struct attacher *attacher)
 {
-    model_labels_free(attacher->labels_memory);
-    attacher->labels_memory = NULL;
     attacher->has_labels = false;
     attacher->work = 0;
 }

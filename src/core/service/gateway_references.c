@@ -106,7 +106,7 @@ struct model_gateway_problem gateways_check_backend(const struct services *servi
     if (service == NULL || service->spec == NULL)
         return (struct model_gateway_problem){"BackendNotFound", "the Service does not exist",
                                               ref->name};
-    if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME)
+    if (service->spec->type == KUBE_SERVICE_TYPE_EXTERNAL_NAME)
         return (struct model_gateway_problem){
             "InvalidKind",
             "the Service has type ExternalName; use one without a selector and an EndpointSlice",

@@ -75,7 +75,7 @@ void service_ports_taken(const struct services *services, const struct service *
     const struct model_service *spec = service->spec;
     for (size_t i = 0; i < spec->ports_count && service->port_taken; i++) {
         const struct model_service_port *port = &spec->ports[i];
-        if (spec->type == MODEL_SERVICE_LOAD_BALANCER && spec->floating_ip == 0 &&
+        if (spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec->floating_ip == 0 &&
             service->balancer_ports[i] == 0)
             put_taken(services, port->protocol, port->port, text);
         if (port->node_port != 0 && service->node_ports[i] == 0)

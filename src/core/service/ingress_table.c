@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "model/kind.h"
-#include "store/loops.h"
 #include "model/kube/kubernetes.h"
+#include "store/loops.h"
 
 /* Decoding this many bytes of JSON counts as one step of the refresh budget. */
 #define STEP_BYTES 2048
@@ -238,7 +238,8 @@ static bool is_served(const struct store *store, const char *class_name)
     if (class_name[0] == '\0' || !model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", class_name))
         return true;
     const struct store_object *object = store_object(store, model_key_format(&key, text));
-    return object == NULL || strcmp(KUBE_OF(ingress_class, object)->spec->controller, MODEL_INGRESS_CONTROLLER) == 0;
+    return object == NULL ||
+           strcmp(KUBE_OF(ingress_class, object)->spec->controller, MODEL_INGRESS_CONTROLLER) == 0;
 }
 
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps)
@@ -248,9 +249,9 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
     table->owners_count = table->grants_count = table->gateway_records_count = 0;
     for (size_t i = 0; i < MODEL_GATEWAY_KINDS_COUNT; i++)
         STORE_OBJECTS_FOREACH (object, store, model_gateway_kinds[i].key_prefix)
-merge_object(&merge, object);
+            merge_object(&merge, object);
     STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_ingress, NULL, prefix))
-merge_object(&merge, object);
+        merge_object(&merge, object);
     while (merge.next < table->records_count)
         ingress_record_free(table->records[merge.next++]);
     mem_free(table->records);
@@ -262,7 +263,8 @@ merge_object(&merge, object);
     for (size_t i = 0; i < table->records_count; i++) {
         struct ingress_record *record = table->records[i];
         table->gateway_records_count += record->gateway != NULL;
-        if (record->is_valid) record->is_served = is_served(store, record->class_name);
+        if (record->is_valid)
+            record->is_served = is_served(store, record->class_name);
     }
     return true;
 }

@@ -12,9 +12,9 @@ uint64_t services_node_ports_taken(bool is_balancer, int64_t port)
 
 uint64_t services_node_ports_of(const struct model_service *spec)
 {
-    bool is_balancer = spec->type == MODEL_SERVICE_LOAD_BALANCER;
+    bool is_balancer = spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER;
     uint64_t count = 0;
-    if (!is_balancer && spec->type != MODEL_SERVICE_NODE_PORT)
+    if (!is_balancer && spec->type != KUBE_SERVICE_TYPE_NODE_PORT)
         return 0;
     for (size_t i = 0; i < spec->ports_count; i++)
         count += services_node_ports_taken(is_balancer, spec->ports[i].port);

@@ -8,18 +8,19 @@
 #include "model/kind.h"
 #include "services_internal.h"
 
-static int compare_manual(const struct manual *manual, const char *namespace_name,
-                          const char *text)
+static int compare_manual(const struct manual *manual, const char *namespace_name, const char *text)
 {
     int order = strcmp(manual->namespace_name, namespace_name);
     return order != 0 ? order : strcmp(manual->key, text);
 }
 
-size_t services_manual_index(const struct services *services, const char *namespace_name, const char *key)
+size_t services_manual_index(const struct services *services, const char *namespace_name,
+                             const char *key)
 {
-size_t at;
-BISECT(at, services->manual_count, compare_manual(&services->manual[at], namespace_name, key) < 0);
-return at;
+    size_t at;
+    BISECT(at, services->manual_count,
+           compare_manual(&services->manual[at], namespace_name, key) < 0);
+    return at;
 }
 
 static void mark_service(struct services *services, const struct manual *manual)
@@ -44,7 +45,7 @@ void services_read_manual(struct services *services, const struct model_key *key
     struct error ignored = ERROR_INIT;
     struct manual manual = {.body_hash = hash64(body.data, body.size_bytes, 0)};
     size_t place = services_manual_index(services, key->namespace_name, text);
-bool found = place < services->manual_count && strcmp(services->manual[place].key, text) == 0;
+    bool found = place < services->manual_count && strcmp(services->manual[place].key, text) == 0;
     if (found && body.size_bytes > 0 && services->manual[place].body_hash == manual.body_hash)
         return;
     services->work_bytes += body.size_bytes;
@@ -68,5 +69,3 @@ bool found = place < services->manual_count && strcmp(services->manual[place].ke
     services->manual_count++;
     mark_service(services, &manual);
 }
-
-

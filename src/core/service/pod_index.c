@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/memory_auto.h"
-#include "store/loops.h"
 #include "model/kube/shoal.h"
+#include "store/loops.h"
 
 const struct model_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space)
 {
@@ -69,9 +69,9 @@ static struct model_pairs own_labels(struct arena *arena,
     return (struct model_pairs){items, count};
 }
 
-
-
-static void add_pod(struct pod_index *index, const struct workload *workload, const struct pod_template *pod_template, const struct wire_assignment *assignment)
+static void add_pod(struct pod_index *index, const struct workload *workload,
+                    const struct pod_template *pod_template,
+                    const struct wire_assignment *assignment)
 {
     uint32_t ip = services_ip_of(assignment);
     if (!services_template_covers(pod_template, assignment) || ip == 0 ||
@@ -120,9 +120,9 @@ void pod_index_init(struct pod_index *index, const struct services *services,
             *space = (struct pod_namespace){.name = workload->namespace_name,
                                             .groups_begin = index->groups_count};
         }
-        for (size_t j = 0; j < workload->templates_count; j++) 
-STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid)
-add_pod(index, workload, &workload->templates[j], assignment);
+        for (size_t j = 0; j < workload->templates_count; j++)
+            STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload->uid)
+                add_pod(index, workload, &workload->templates[j], assignment);
         space->groups_end = index->groups_count;
     }
 }

@@ -23,7 +23,8 @@ struct pod_namespace {
     struct model_pairs labels;
 };
 
-/* Invariant: `namespaces` is sorted by name. Valid until the services or the store change, and only within a step. */
+/* Invariant: `namespaces` is sorted by name. Valid until the services or the store change, and only
+ * within a step. */
 struct pod_index {
     const struct store *store;
     struct arena arena;

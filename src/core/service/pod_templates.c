@@ -299,7 +299,7 @@ void services_read_workload(struct services *services, const struct services_sou
         reading.workload->changed = false;
     }
     STORE_ASSIGNMENTS_FOREACH (assignment, source->store, .workload_uid = uid)
-read_pod(&reading, assignment);
+        read_pod(&reading, assignment);
     if (reading.workload == NULL)
         return;
     reading.workload->ready_count = reading.ready_count;

@@ -4,9 +4,9 @@
 
 #include "base/minmax.h"
 #include "model/encoding/json_slice.h"
-#include "services_internal.h"
 #include "model/kube/shoal.h"
 #include "model/patch/patch.h"
+#include "services_internal.h"
 
 #define PORT_KEY_BYTES 16
 
@@ -30,7 +30,7 @@ static json_t *requested_ports(struct bytes body)
         if (port->node_port != 0)
             (void)json_object_set_new(ports, port_key(port->protocol, port->node_port, key),
                                       json_true());
-        if (spec.type == MODEL_SERVICE_LOAD_BALANCER && spec.floating_ip == 0)
+        if (spec.type == KUBE_SERVICE_TYPE_LOAD_BALANCER && spec.floating_ip == 0)
             (void)json_object_set_new(ports, port_key(port->protocol, port->port, key),
                                       json_true());
     }
@@ -40,8 +40,8 @@ static json_t *requested_ports(struct bytes body)
 
 json_t *services_read_requests(struct bytes body)
 {
-KUBE_LOCAL(port_requester, service, body);
-return slice_parse(service->shoal->ports);
+    KUBE_LOCAL(port_requester, service, body);
+    return slice_parse(service->shoal->ports);
 }
 
 json_t *service_record_requests(struct bytes before, struct bytes after,
@@ -70,9 +70,11 @@ json_t *service_record_return(const struct services *services, struct bytes afte
     json_auto_t *ports = requested_ports(after);
     if (json_object_get(ports, port_key(MODEL_PROTOCOL_TCP, port, key)) == NULL)
         return record;
-    json_auto_t *patch = json_pack("{s:{s:[I, b, b]}}", "ports", key, (json_int_t)services->ingress_wall_ms - 1, is_by_tenant, true);
-if (record == NULL) return json_incref(patch);
-(void)model_patch_merge(record, patch, &ERROR_INIT);
+    json_auto_t *patch = json_pack("{s:{s:[I, b, b]}}", "ports", key,
+                                   (json_int_t)services->ingress_wall_ms - 1, is_by_tenant, true);
+    if (record == NULL)
+        return json_incref(patch);
+    (void)model_patch_merge(record, patch, &ERROR_INIT);
     return record;
 }
 
@@ -99,8 +101,8 @@ struct port_request service_port_request(const struct service *service,
 
 bool ingress_is_by_tenant(struct bytes body)
 {
-KUBE_LOCAL(port_requester, ingress, body);
-return ingress->shoal->tenant;
+    KUBE_LOCAL(port_requester, ingress, body);
+    return ingress->shoal->tenant;
 }
 
 bool ingress_record_request(struct bytes stored, bool is_by_tenant, json_t *json)
@@ -108,7 +110,7 @@ bool ingress_record_request(struct bytes stored, bool is_by_tenant, json_t *json
     if (!(stored.size_bytes > 0 ? ingress_is_by_tenant(stored) : is_by_tenant))
         return false;
     json_auto_t *patch = json_pack("{s:{s:b}}", "shoal", "tenant", true);
-(void)model_patch_merge(json, patch, &ERROR_INIT);
+    (void)model_patch_merge(json, patch, &ERROR_INIT);
     return true;
 }
 

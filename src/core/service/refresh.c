@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "model/kind.h"
 #include "services_internal.h"
-#include "store/quarantine.h"
 #include "store/loops.h"
+#include "store/quarantine.h"
 
 /* ---- Marking */
 
@@ -148,13 +148,11 @@ void services_workload_changed(struct services *services, const uint8_t uid[stat
     services_assignments_changed(services, uid);
 }
 
-
-
 void services_node_changed(struct services *services, const struct store *store, uint64_t node)
 {
     if (!services->all && !is_idle(services))
         STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, node)
-services_assignments_changed(services, assignment->slot.workload_uid);
+            services_assignments_changed(services, assignment->slot.workload_uid);
 }
 
 uint64_t services_delay_ms(const struct services *services)
@@ -174,10 +172,6 @@ static void add_key(struct services *services, const char *key)
     services->keys[services->keys_count++] = mem_strdup(key);
 }
 
-
-
-
-
 struct everyone {
     struct services *services;
     const struct store *store;
@@ -188,7 +182,7 @@ static bool add_node(void *context, uint64_t node, uint64_t generation)
     struct everyone *everyone = context;
     (void)generation;
     STORE_NODE_ASSIGNMENTS_FOREACH (assignment, everyone->store, node)
-mark_workload(everyone->services, assignment->slot.workload_uid);
+        mark_workload(everyone->services, assignment->slot.workload_uid);
     return true;
 }
 
@@ -209,8 +203,9 @@ static void expand_all(struct services *services, const struct store *store)
     for (size_t i = 0; i < services->policies_count; i++)
         add_key(services, services->policies[i].key);
     for (size_t i = 0; i < KINDS_COUNT; i++)
-        STORE_OBJECTS_FOREACH (object, store, model_key_prefix(model_kind_info(kinds[i]), NULL, text), .is_raw = true)
-add_key(services, object->key);
+        STORE_OBJECTS_FOREACH (
+            object, store, model_key_prefix(model_kind_info(kinds[i]), NULL, text), .is_raw = true)
+            add_key(services, object->key);
     for (size_t i = 0; i < services->workloads_count; i++)
         mark_workload(services, services->workloads[i].uid);
     if (services->keys_count > 0)

@@ -199,7 +199,8 @@ void services_read_manual(struct services *services, const struct model_key *key
                           struct bytes body);
 void services_free_manual(struct manual *manual);
 /* Returns the object's index or insertion point. */
-size_t services_manual_index(const struct services *services, const char *namespace_name, const char *key);
+size_t services_manual_index(const struct services *services, const char *namespace_name,
+                             const char *key);
 
 /* ---- policies.c */
 /* Updates a NetworkPolicy. An empty `body` removes it. */

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_foreach.h"
 #include "forward_auth.h"
 #include "model/decode/ingress.h"
 #include "schema/tables.h"
@@ -147,16 +146,17 @@ bool model_is_access_annotation(const char *name)
 }
 
 /* Returns the annotation's value, or NULL. */
-static const char *value_of(const json_t *metadata, const char *key)
+static const char *value_of(const struct kube_object_meta *metadata, const char *key)
 {
-    return json_string_value(json_object_get(json_object_get(metadata, "annotations"), key));
+    return model_pairs_get(&metadata->annotations, key);
 }
 
-static void check_authentication(const json_t *metadata, model_access_report *report, void *context)
+static void check_authentication(const struct kube_object_meta *metadata,
+                                 model_access_report *report, void *context)
 {
     static const char *const dependents[] = {KEY("auth-secret"), KEY("auth-secret-type"),
                                              KEY("auth-realm")};
-    const char *namespace_name = json_string_value(json_object_get(metadata, "namespace"));
+    const char *namespace_name = metadata->namespace_name;
     const char *type = value_of(metadata, KEY("auth-type"));
     const char *secret = value_of(metadata, KEY("auth-secret"));
     for (size_t i = 0; i < MODEL_COUNT(dependents) && type == NULL; i++)
@@ -166,13 +166,14 @@ static void check_authentication(const json_t *metadata, model_access_report *re
     if (type != NULL && secret == NULL)
         report(context, KEY("auth-type"), MODEL_REASON_INVALID,
                "requires auth-secret, which names the Secret with the users");
-    if (secret != NULL && namespace_name != NULL && strchr(secret, '/') != NULL &&
+    if (secret != NULL && namespace_name[0] != '\0' && strchr(secret, '/') != NULL &&
         !(string_has_prefix(secret, namespace_name) && secret[strlen(namespace_name)] == '/'))
         report(context, KEY("auth-secret"), MODEL_REASON_FORBIDDEN,
                "must name a Secret in the Ingress's own namespace");
 }
 
-static void check_forward_auth(const json_t *metadata, model_access_report *report, void *context)
+static void check_forward_auth(const struct kube_object_meta *metadata, model_access_report *report,
+                               void *context)
 {
     static const char *const dependents[] = {KEY("auth-signin"), KEY("auth-signin-redirect-param"),
                                              KEY("auth-method"), KEY("auth-response-headers")};
@@ -185,19 +186,20 @@ static void check_forward_auth(const json_t *metadata, model_access_report *repo
         report(context, KEY("auth-url"), MODEL_REASON_INVALID, "cannot be combined with auth-type");
 }
 
-void model_check_access(const json_t *metadata, model_access_report *report, void *context)
+void model_check_access(const struct kube_object_meta *metadata, model_access_report *report,
+                        void *context)
 {
     const char *allowlist = value_of(metadata, KEY("allowlist-source-range"));
     const char *whitelist = value_of(metadata, KEY("whitelist-source-range"));
-    JSON_OBJECT_FOREACH (key, value, json_object_get(metadata, "annotations")) {
+    KUBE_FOREACH (pair, metadata->annotations) {
+        const char *key = pair.key;
         if (!string_has_prefix(key, KEY("")) || !model_is_access_annotation(key + strlen(KEY(""))))
             continue;
         const struct annotation *annotation = find_annotation(key + strlen(KEY("")));
-        const char *text = json_string_value(value);
         if (annotation == NULL)
             report(context, key, MODEL_REASON_NOT_SUPPORTED,
                    "is not supported: requests would not be authenticated");
-        else if (text == NULL || !annotation->fits(text))
+        else if (!annotation->fits(pair.value))
             report(context, key, MODEL_REASON_INVALID, annotation->problem);
     }
     if (allowlist != NULL && whitelist != NULL && strcmp(allowlist, whitelist) != 0)
@@ -210,15 +212,10 @@ void model_check_access(const json_t *metadata, model_access_report *report, voi
 /* ---- Decoding */
 
 struct decoding {
-    struct model_decoder *decoder;
-    const json_t *metadata;
+    struct derivation *decoder;
+    const struct kube_object_meta *metadata;
     struct model_ingress_access access;
 };
-
-static const char *keep(struct decoding *decoding, const char *text)
-{
-    return model_arena_text(&decoding->decoder->arena, text, strlen(text));
-}
 
 /* Leaving out an invalid limit or `satisfy` admits no client that the other annotations exclude. */
 static void note_problem(void *context, const char *key, enum model_reason reason,
@@ -232,7 +229,7 @@ static void note_problem(void *context, const char *key, enum model_reason reaso
     decoding->access.is_closed =
         !string_has_prefix(key, KEY("limit-")) && strcmp(key, KEY("satisfy")) != 0;
     (void)snprintf(text, sizeof(text), "the annotation %.200s %s", key, message);
-    decoding->access.problem = keep(decoding, text);
+    decoding->access.problem = derive_text(decoding->decoder, text);
 }
 
 static struct model_ingress_ranges decode_ranges(struct decoding *decoding, const char *key,
@@ -248,20 +245,21 @@ static struct model_ingress_ranges decode_ranges(struct decoding *decoding, cons
     return (struct model_ingress_ranges){items, parse_ranges(text, items)};
 }
 
-static uint32_t decode_count(const json_t *metadata, const char *key, uint32_t missing)
+static uint32_t decode_count(const struct kube_object_meta *metadata, const char *key,
+                             uint32_t missing)
 {
     const char *text = value_of(metadata, key);
     return text != NULL && is_count(text) ? (uint32_t)strtoul(text, NULL, 10) : missing;
 }
 
-static bool has_value(const json_t *metadata, const char *key, const char *value)
+static bool has_value(const struct kube_object_meta *metadata, const char *key, const char *value)
 {
     const char *text = value_of(metadata, key);
     return text != NULL && strcmp(text, value) == 0;
 }
 
-struct model_ingress_access model_decode_access(struct model_decoder *decoder,
-                                                const json_t *metadata)
+struct model_ingress_access model_decode_access(struct derivation *decoder,
+                                                const struct kube_object_meta *metadata)
 {
     struct decoding decoding = {decoder, metadata, {.secret = "", .realm = "", .problem = ""}};
     struct model_ingress_access *access = &decoding.access;
@@ -269,15 +267,15 @@ struct model_ingress_access model_decode_access(struct model_decoder *decoder,
     const char *realm = value_of(metadata, KEY("auth-realm"));
     model_check_access(metadata, note_problem, &decoding);
     access->forward = model_decode_forward_auth(
-        decoder, access->is_closed ? NULL : json_object_get(metadata, "annotations"));
+        decoder, access->is_closed ? &(struct model_pairs){.count = 0} : &metadata->annotations);
     if (access->is_closed)
         return *access;
     access->allowed =
         decode_ranges(&decoding, KEY("allowlist-source-range"), KEY("whitelist-source-range"));
     access->denied = decode_ranges(&decoding, KEY("denylist-source-range"), "");
-    access->secret = secret != NULL ? keep(&decoding, secret_name(secret)) : "";
+    access->secret = secret != NULL ? derive_text(decoder, secret_name(secret)) : "";
     access->secret_is_map = has_value(metadata, KEY("auth-secret-type"), "auth-map");
-    access->realm = realm != NULL ? keep(&decoding, realm) : "";
+    access->realm = derive_text(decoder, realm);
     access->satisfy_any = has_value(metadata, KEY("satisfy"), "any");
     access->requests_per_second = decode_count(metadata, KEY("limit-rps"), 0);
     access->requests_per_minute = decode_count(metadata, KEY("limit-rpm"), 0);

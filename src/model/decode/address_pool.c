@@ -6,10 +6,8 @@
 #include "base/cidr.h"
 #include "base/integer.h"
 #include "base/json_text.h"
-#include "decoder.h"
-#include "encoding/json/json.h"
+#include "derive.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 
 /* The prefix length that `struct cidr` gives to all of IPv4. */
 #define IPV4_MAPPED_BITS 96
@@ -51,16 +49,14 @@ bool model_ipv4_range_parse(const char *text, struct number_range *ret_range)
            ret_range->last - ip < MODEL_POOL_ADDRESSES_MAX;
 }
 
-static struct number_set decode_ranges(struct model_decoder *decoder, const json_t *spec)
+static struct number_set decode_ranges(struct derivation *decoder, struct model_strings list)
 {
-    const json_t *list = model_decode_list(decoder, spec, "addresses");
-    size_t count = json_array_size(list);
+    const size_t count = list.count;
     struct number_range *ranges =
         MODEL_ARENA_ARRAY(&decoder->arena, struct number_range, count + 1);
     for (size_t i = 0; i < count; i++) {
-        if (i == MODEL_POOL_ITEMS_MAX ||
-            !model_ipv4_range_parse(json_text(json_array_get(list, i)), &ranges[i])) {
-            model_decode_fail(decoder, "addresses");
+        if (i == MODEL_POOL_ITEMS_MAX || !model_ipv4_range_parse(list.items[i], &ranges[i])) {
+            derive_fail(decoder, "addresses");
             return (struct number_set){.count = 0};
         }
     }
@@ -70,22 +66,19 @@ static struct number_set decode_ranges(struct model_decoder *decoder, const json
 int model_address_pool_decode(struct bytes canonical, struct model_address_pool *ret_pool,
                               struct error *error)
 {
-    struct model_decoder decoder = {.invalid_field = ""};
-    model_json_prepare();
-    json_auto_t *root = model_body_parse(canonical);
-    const json_t *spec = model_decode_object(&decoder, root, "spec");
-    if (spec == NULL)
-        model_decode_fail(&decoder, "spec");
+    KUBE_LOCAL(address_pool, root, canonical);
+    const struct kube_address_pool_spec *spec = root->spec;
+    struct derivation decoder = {.invalid_field = spec->is_set ? root->invalid_field : "spec"};
     struct model_address_pool pool = {
-        .ingress_ip = model_ipv4_parse(model_decode_text(&decoder, spec, "ingress")),
-        .api_ip = model_ipv4_parse(model_decode_text(&decoder, spec, "api")),
-        .addresses = decode_ranges(&decoder, spec),
-        .auto_assign = model_decode_boolean(&decoder, spec, "autoAssign", true),
+        .ingress_ip = model_ipv4_parse(spec->ingress),
+        .api_ip = model_ipv4_parse(spec->api),
+        .addresses = decode_ranges(&decoder, spec->addresses),
+        .auto_assign = spec->auto_assign,
+        .namespaces = derive_strings(&decoder, spec->namespaces),
+        .namespaces_count = spec->namespaces.count,
     };
-    pool.namespaces = model_decode_strings(&decoder, spec, "namespaces", &pool.namespaces_count);
-    if (model_decode_end(&decoder, error) != 0)
+    if (derive_end(&decoder, &pool.memory, error) < 0)
         return -1;
-    pool.memory = decoder.arena.chunks;
     *ret_pool = pool;
     return 0;
 }

@@ -147,11 +147,12 @@ bool model_is_auth_response_fields(const char *text)
 
 /* ---- Decoding */
 
-static const char *auth_annotation(const json_t *annotations, const char *name, const char *missing)
+static const char *auth_annotation(const struct model_pairs *annotations, const char *name,
+                                   const char *missing)
 {
     char key[128];
     (void)snprintf(key, sizeof(key), MODEL_INGRESS_ANNOTATION "%s", name);
-    const char *value = json_string_value(json_object_get(annotations, key));
+    const char *value = model_pairs_get(annotations, key);
     return value != NULL ? value : missing;
 }
 
@@ -168,13 +169,8 @@ static void put_signin(const char *url, const char *parameter, struct buf *signi
                    query != NULL ? '&' : '?', parameter);
 }
 
-static const char *keep_auth_text(struct model_decoder *decoder, const char *text)
-{
-    return model_arena_text(&decoder->arena, text, strlen(text));
-}
-
-struct model_forward_auth model_decode_forward_auth(struct model_decoder *decoder,
-                                                    const json_t *annotations)
+struct model_forward_auth model_decode_forward_auth(struct derivation *decoder,
+                                                    const struct model_pairs *annotations)
 {
     buf_auto_t host = BUF_INIT, fields = BUF_INIT, signin = BUF_INIT;
     struct auth_url url;
@@ -187,12 +183,12 @@ struct model_forward_auth model_decode_forward_auth(struct model_decoder *decode
                auth_annotation(annotations, "auth-signin-redirect-param", "rd"), &signin);
     const char *port = url.port[0] != '\0' ? url.port : "80";
     return (struct model_forward_auth){
-        .path = keep_auth_text(decoder, url.path[0] != '\0' ? url.path : "/"),
-        .host = keep_auth_text(decoder, buf_text(&host)),
-        .namespace_name = keep_auth_text(decoder, url.namespace_name),
-        .service = keep_auth_text(decoder, url.service),
-        .port = keep_auth_text(decoder, url.service[0] != '\0' ? port : ""),
-        .method = keep_auth_text(decoder, auth_annotation(annotations, "auth-method", "GET")),
-        .response_fields = keep_auth_text(decoder, buf_text(&fields)),
-        .signin = keep_auth_text(decoder, buf_text(&signin))};
+        .path = derive_text(decoder, url.path[0] != '\0' ? url.path : "/"),
+        .host = derive_text(decoder, buf_text(&host)),
+        .namespace_name = derive_text(decoder, url.namespace_name),
+        .service = derive_text(decoder, url.service),
+        .port = derive_text(decoder, url.service[0] != '\0' ? port : ""),
+        .method = derive_text(decoder, auth_annotation(annotations, "auth-method", "GET")),
+        .response_fields = derive_text(decoder, buf_text(&fields)),
+        .signin = derive_text(decoder, buf_text(&signin))};
 }

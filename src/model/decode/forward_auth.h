@@ -2,7 +2,7 @@
 #ifndef SHOAL_MODEL_DECODE_FORWARD_AUTH_H
 #define SHOAL_MODEL_DECODE_FORWARD_AUTH_H
 
-#include "decoder.h"
+#include "derive.h"
 #include "model/decode/ingress_access.h"
 
 /* These return true if the text is a valid value of auth-url, auth-signin,
@@ -13,8 +13,8 @@ bool model_is_signin_parameter(const char *text);
 bool model_is_auth_method(const char *text);
 bool model_is_auth_response_fields(const char *text);
 
-/* The annotations must be valid. `annotations` may be NULL. */
-struct model_forward_auth model_decode_forward_auth(struct model_decoder *decoder,
-                                                    const json_t *annotations);
+/* The annotations must be valid. */
+struct model_forward_auth model_decode_forward_auth(struct derivation *decoder,
+                                                    const struct model_pairs *annotations);
 
 #endif

@@ -4,13 +4,9 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_foreach.h"
-#include "encoding/json/json.h"
 #include "gateway_rules.h"
 #include "kinds/common.h"
 #include "model/decode/address_pool.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
 #include "model/validation/name.h"
 #include "validation/formats.h"
 
@@ -95,35 +91,35 @@ bool model_gateway_ref_is(const struct model_gateway_ref *ref, const char *group
 
 /* ---- Fields */
 
-static void check_hostname(struct model_decoder *decoder, const char *hostname)
+static void check_hostname(struct derivation *decoder, const char *hostname)
 {
     const char *domain = string_has_prefix(hostname, "*.") ? hostname + 2 : hostname;
     if (strlen(hostname) > MODEL_NAME_CHARS_MAX ||
         !model_format_fits(MODEL_FORMAT_SUBDOMAIN, domain))
-        model_decode_fail(decoder, "hostname");
+        derive_fail(decoder, "hostname");
 }
 
-static const struct model_gateway_ref *decode_refs(struct model_decoder *decoder,
-                                                   const json_t *list,
-                                                   struct model_gateway_ref defaults,
-                                                   size_t *ret_count)
+static const struct model_gateway_ref *
+decode_refs(struct derivation *decoder, const char *key, struct kube_gateway_ref_list list,
+            size_t count_max, struct model_gateway_ref defaults, size_t *ret_count)
 {
-    *ret_count = json_array_size(list);
+    *ret_count = model_gateway_count(decoder, key, list.count, count_max);
     struct model_gateway_ref *refs =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_ref, *ret_count);
     for (size_t i = 0; i < *ret_count; i++)
-        refs[i] = model_gateway_ref(decoder, model_decode_item(decoder, list, i), defaults);
+        refs[i] = model_gateway_ref(decoder, list.items[i], defaults);
     return refs;
 }
 
 /* ---- Gateways */
 
-static void decode_allowed_kinds(struct model_decoder *decoder, const json_t *allowed,
+static void decode_allowed_kinds(struct derivation *decoder,
+                                 const struct kube_gateway_allowed_routes *allowed,
                                  struct model_gateway_listener *listener)
 {
     size_t count;
     const struct model_gateway_ref *kinds =
-        decode_refs(decoder, model_gateway_list(decoder, allowed, "kinds", MODEL_GATEWAY_ITEMS_MAX),
+        decode_refs(decoder, "kinds", allowed->kinds, MODEL_GATEWAY_ITEMS_MAX,
                     (struct model_gateway_ref){MODEL_GATEWAY_GROUP, "", "", "", "", 0}, &count);
     listener->takes[MODEL_HTTP_ROUTE] = listener->takes[MODEL_GRPC_ROUTE] = count == 0;
     for (size_t i = 0; i < count; i++) {
@@ -135,54 +131,58 @@ static void decode_allowed_kinds(struct model_decoder *decoder, const json_t *al
     }
 }
 
-static void decode_allowed_namespaces(struct model_decoder *decoder, const json_t *allowed,
+static void decode_allowed_namespaces(struct derivation *decoder,
+                                      const struct kube_gateway_allowed_routes *allowed,
                                       struct model_gateway_listener *listener)
 {
-    static const char *const choices[] = {"Same", "Selector", "All", NULL};
-    const json_t *namespaces = model_decode_object(decoder, allowed, "namespaces");
-    const int from = model_decode_choice(decoder, namespaces, "from", choices, 0);
-    listener->is_for_own_namespace = from == 0;
-    if (from != 1)
+    const char *from = allowed->namespaces->from;
+    const struct kube_label_selector *selector = allowed->namespaces->selector;
+    listener->selector = &kube_label_selector_unset;
+    listener->is_for_own_namespace = strcmp(from, "Same") == 0;
+    if (listener->is_for_own_namespace || strcmp(from, "All") == 0)
         return;
-    if (json_object_get(namespaces, "selector") == NULL)
-        model_decode_fail(decoder, "selector");
-    listener->selector = model_decode_selector(decoder, namespaces, "selector");
-    listener->selector_size = listener->selector->match_labels.count;
-    KUBE_FOREACH (requirement, listener->selector->match_expressions)
+    if (strcmp(from, "Selector") != 0)
+        derive_fail(decoder, "from");
+    if (!selector->is_set)
+        derive_fail(decoder, "selector");
+    listener->selector = KUBE_COPY(&decoder->arena, selector);
+    listener->selector_size = selector->match_labels.count;
+    KUBE_FOREACH (requirement, selector->match_expressions) {
         listener->selector_size += 1 + requirement->values.count;
+        if (requirement->operator> KUBE_OPERATOR_DOES_NOT_EXIST)
+            derive_fail(decoder, "operator");
+    }
 }
 
-static void decode_listener_tls(struct model_decoder *decoder, const json_t *tls,
+static void decode_listener_tls(struct derivation *decoder, const struct kube_gateway_tls *tls,
                                 const char *namespace_name, struct model_gateway_listener *listener)
 {
-    const json_t *refs = model_decode_list(decoder, tls, "certificateRefs");
+    const struct kube_gateway_ref_list refs = tls->certificate_refs;
     listener->certificate =
-        model_gateway_ref(decoder, json_array_get(refs, 0),
+        model_gateway_ref(decoder, refs.count > 0 ? refs.items[0] : &kube_gateway_ref_unset,
                           (struct model_gateway_ref){"", "Secret", namespace_name, "", "", 0});
-    if (strcmp(model_gateway_text(decoder, tls, "mode", "Terminate"), "Terminate") != 0 ||
-        json_array_size(refs) != 1 || json_object_size(json_object_get(tls, "options")) > 0 ||
-        json_object_get(tls, "frontendValidation") != NULL)
+    if (strcmp(tls->mode, "Terminate") != 0 || refs.count != 1 || tls->options.count > 0 ||
+        tls->frontend_validation.size_bytes > 0)
         listener->problem = (struct model_gateway_problem){
             "UnsupportedValue",
             "tls must have exactly one item in certificateRefs, the mode Terminate and no options",
             NULL};
 }
 
-static void decode_listener(struct model_decoder *decoder, const json_t *item,
+static void decode_listener(struct derivation *decoder, const struct kube_gateway_listener *item,
                             const char *namespace_name, struct model_gateway_listener *listener)
 {
-    const char *protocol = model_gateway_text(decoder, item, "protocol", "");
-    const json_t *allowed = model_decode_object(decoder, item, "allowedRoutes");
-    listener->name = model_gateway_text(decoder, item, "name", "");
-    listener->hostname = model_gateway_text(decoder, item, "hostname", "");
-    listener->port = (uint16_t)model_decode_integer(decoder, item, "port", 0, 1, UINT16_MAX);
+    const char *protocol = model_gateway_text(decoder, "protocol", item->protocol);
+    const struct kube_gateway_allowed_routes *allowed = item->allowed_routes;
+    listener->name = model_gateway_text(decoder, "name", item->name);
+    listener->hostname = model_gateway_text(decoder, "hostname", item->hostname);
+    listener->port = (uint16_t)item->port;
     listener->is_https = strcmp(protocol, "HTTPS") == 0;
     if (listener->hostname[0] != '\0')
         check_hostname(decoder, listener->hostname);
     decode_allowed_namespaces(decoder, allowed, listener);
     if (listener->is_https)
-        decode_listener_tls(decoder, model_decode_object(decoder, item, "tls"), namespace_name,
-                            listener);
+        decode_listener_tls(decoder, item->tls, namespace_name, listener);
     if (listener->is_https || strcmp(protocol, "HTTP") == 0)
         decode_allowed_kinds(decoder, allowed, listener);
     else
@@ -192,122 +192,130 @@ static void decode_listener(struct model_decoder *decoder, const json_t *item,
             protocol};
 }
 
-struct model_gateway_address model_gateway_address(const json_t *gateway)
+static struct model_gateway_address decode_gateway_address(const struct kube_gateway_spec *spec,
+                                                           const char *annotation)
 {
-    const json_t *list = field_at(gateway, "spec.addresses"), *item = json_array_get(list, 0);
-    const char *type = field_text(item, "type"), *value = field_text(item, "value");
-    const char *annotation = model_service_floating_annotation(gateway);
+    const struct kube_gateway_address *item =
+        spec->addresses.count > 0 ? spec->addresses.items[0] : &kube_gateway_address_unset;
+    const char *type = item->type, *value = item->value;
     const uint32_t ip = model_ipv4_parse(value);
     return (struct model_gateway_address){
-        .is_supported = json_array_size(list) <= 1 && (ip != 0 || value[0] == '\0') &&
+        .is_supported = spec->addresses.count <= 1 && (ip != 0 || value[0] == '\0') &&
                         (type[0] == '\0' || strcmp(type, "IPAddress") == 0),
-        .is_wanted = item != NULL || annotation[0] != '\0',
+        .is_wanted = item->is_set || annotation[0] != '\0',
         .requested_ip = ip,
         .assigned_ip = model_ipv4_parse(annotation)};
 }
 
-static void decode_gateway(struct model_decoder *decoder, const json_t *spec,
+struct model_gateway_address model_gateway_address(const json_t *gateway)
+{
+    KUBE_LOCAL_TREE(gateway_spec, spec, json_object_get(gateway, "spec"));
+    return decode_gateway_address(spec, model_service_floating_annotation(gateway));
+}
+
+static void decode_gateway(struct derivation *decoder, struct bytes text, const char *annotation,
                            struct model_gateway_object *gateway)
 {
-    const json_t *list = model_gateway_list(decoder, spec, "listeners", GATEWAY_LISTENERS_MAX);
+    KUBE_LOCAL(gateway_spec, spec, text);
+    derive_fail(decoder, spec->is_set ? spec->invalid_field : "spec");
+    const size_t count =
+        model_gateway_count(decoder, "listeners", spec->listeners.count, GATEWAY_LISTENERS_MAX);
     struct model_gateway_listener *listeners =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_listener, json_array_size(list));
-    gateway->class_name = model_gateway_text(decoder, spec, "gatewayClassName", "");
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_listener, count);
+    gateway->class_name = model_gateway_text(decoder, "gatewayClassName", spec->gateway_class_name);
+    gateway->address = decode_gateway_address(spec, annotation);
     gateway->listeners = listeners;
-    gateway->listeners_count = json_array_size(list);
+    gateway->listeners_count = count;
     for (size_t i = 0; i < gateway->listeners_count; i++)
-        decode_listener(decoder, model_decode_item(decoder, list, i), gateway->namespace_name,
-                        &listeners[i]);
-    if (json_object_get(json_object_get(spec, "infrastructure"), "parametersRef") != NULL)
+        decode_listener(decoder, spec->listeners.items[i], gateway->namespace_name, &listeners[i]);
+    if (spec->infrastructure->parameters_ref.size_bytes > 0)
         gateway->problem = (struct model_gateway_problem){
             "InvalidParameters", "Shoal has no parameters; remove this field",
             "spec.infrastructure.parametersRef"};
-    else if (model_decode_list(decoder, spec, "addresses") != NULL &&
-             !gateway->address.is_supported)
+    else if (!gateway->address.is_supported)
         gateway->problem = (struct model_gateway_problem){
             "UnsupportedAddress", "a Gateway can have one IPv4 address, of the type IPAddress",
             "spec.addresses"};
-    else if (json_object_size(model_decode_object(decoder, spec, "tls")) > 0)
+    else if (spec->tls.count > 0)
         gateway->problem = (struct model_gateway_problem){
             "Invalid", "client certificates are not supported; remove this field", "spec.tls"};
 }
 
 /* ---- The other kinds */
 
-static void decode_gateway_class(struct model_decoder *decoder, const json_t *spec,
+static void decode_gateway_class(struct derivation *decoder, struct bytes text,
                                  struct model_gateway_object *class)
 {
-    class->is_for_shoal = strcmp(model_gateway_text(decoder, spec, "controllerName", ""),
-                                 MODEL_GATEWAY_CONTROLLER) == 0;
-    if (json_object_get(spec, "parametersRef") != NULL)
+    KUBE_LOCAL(gateway_class_spec, spec, text);
+    derive_fail(decoder, spec->is_set ? spec->invalid_field : "spec");
+    class->is_for_shoal =
+        strcmp(model_gateway_text(decoder, "controllerName", spec->controller_name),
+               MODEL_GATEWAY_CONTROLLER) == 0;
+    if (spec->parameters_ref.size_bytes > 0)
         class->problem = (struct model_gateway_problem){
             "InvalidParameters", "Shoal has no parameters; remove this field from the GatewayClass",
             "spec.parametersRef"};
 }
 
-static void decode_gateway_route(struct model_decoder *decoder, const json_t *spec,
+static void decode_gateway_route(struct derivation *decoder, struct bytes text,
                                  struct model_gateway_object *route)
 {
-    route->parents =
-        decode_refs(decoder, model_gateway_list(decoder, spec, "parentRefs", GATEWAY_PARENTS_MAX),
-                    (struct model_gateway_ref){MODEL_GATEWAY_GROUP, "Gateway",
-                                               route->namespace_name, "", "", 0},
-                    &route->parents_count);
-    if (model_gateway_list(decoder, spec, "hostnames", MODEL_GATEWAY_ITEMS_MAX) != NULL)
-        route->hostnames =
-            model_decode_strings(decoder, spec, "hostnames", &route->hostnames_count);
+    KUBE_LOCAL(gateway_route_spec, spec, text);
+    derive_fail(decoder, spec->is_set ? spec->invalid_field : "spec");
+    route->parents = decode_refs(decoder, "parentRefs", spec->parent_refs, GATEWAY_PARENTS_MAX,
+                                 (struct model_gateway_ref){MODEL_GATEWAY_GROUP, "Gateway",
+                                                            route->namespace_name, "", "", 0},
+                                 &route->parents_count);
+    route->hostnames_count =
+        model_gateway_count(decoder, "hostnames", spec->hostnames.count, MODEL_GATEWAY_ITEMS_MAX);
+    route->hostnames = derive_strings(
+        decoder, (struct model_strings){spec->hostnames.items, route->hostnames_count});
     for (size_t i = 0; i < route->hostnames_count; i++)
         check_hostname(decoder, route->hostnames[i]);
     model_gateway_rules(decoder, spec, route);
 }
 
-static void decode_reference_grant(struct model_decoder *decoder, const json_t *spec,
+static void decode_reference_grant(struct derivation *decoder, struct bytes text,
                                    struct model_gateway_object *grant)
 {
+    KUBE_LOCAL(gateway_grant_spec, spec, text);
+    derive_fail(decoder, spec->is_set ? spec->invalid_field : "spec");
     const struct model_gateway_ref none = {"", "", "", "", "", 0};
     grant->from =
-        decode_refs(decoder, model_gateway_list(decoder, spec, "from", MODEL_GATEWAY_ITEMS_MAX),
-                    none, &grant->from_count);
+        decode_refs(decoder, "from", spec->from, MODEL_GATEWAY_ITEMS_MAX, none, &grant->from_count);
     grant->to =
-        decode_refs(decoder, model_gateway_list(decoder, spec, "to", MODEL_GATEWAY_ITEMS_MAX), none,
-                    &grant->to_count);
+        decode_refs(decoder, "to", spec->to, MODEL_GATEWAY_ITEMS_MAX, none, &grant->to_count);
 }
 
 void model_gateway_decode(enum model_gateway_kind kind, const char *namespace_name,
                           struct bytes canonical, struct model_gateway_object *ret_object)
 {
-    static void (*const decoders[MODEL_GATEWAY_KINDS_COUNT])(struct model_decoder *, const json_t *,
-                                                             struct model_gateway_object *) = {
-        [MODEL_GRPC_ROUTE] = decode_gateway_route,        [MODEL_GATEWAY] = decode_gateway,
-        [MODEL_GATEWAY_CLASS] = decode_gateway_class,     [MODEL_HTTP_ROUTE] = decode_gateway_route,
-        [MODEL_REFERENCE_GRANT] = decode_reference_grant,
-    };
-    struct model_decoder decoder = {.invalid_field = ""};
+    struct derivation decoder = {.invalid_field = NULL};
     struct model_gateway_object *object = ret_object;
-    model_json_prepare();
-    json_auto_t *spec = slice_parse(slice_member(canonical, "spec"));
-    char owner[MODEL_NAME_CHARS_MAX + 1];
-    (void)slice_text(slice_annotation(canonical, MODEL_ANNOTATION_CATCH_ALL_OWNER), owner,
-                     sizeof(owner));
+    KUBE_LOCAL(gateway_object, root, canonical);
+    KUBE_LOCAL(object_meta, meta, root->metadata);
     *object = (struct model_gateway_object){
         .kind = kind,
-        .namespace_name = model_arena_text(&decoder.arena, namespace_name, strlen(namespace_name)),
-        .catch_all_owner = model_arena_text(&decoder.arena, owner, strlen(owner)),
+        .namespace_name = derive_text(&decoder, namespace_name),
+        .catch_all_owner = derive_text(
+            &decoder, model_pairs_get(&meta->annotations, MODEL_ANNOTATION_CATCH_ALL_OWNER)),
         .class_name = ""};
-    if (!json_is_object(spec))
-        model_decode_fail(&decoder, "spec");
-    if (kind == MODEL_GATEWAY) {
-        json_auto_t *root = json_pack("{s:O*, s:o*}", "spec", spec, "metadata",
-                                      slice_parse(slice_member(canonical, "metadata")));
-        object->address = model_gateway_address(root);
-    }
-    decoders[kind](&decoder, spec, object);
-    if (decoder.invalid_field[0] != '\0') {
+    if (kind == MODEL_GATEWAY)
+        decode_gateway(&decoder, root->spec,
+                       model_pairs_text(&meta->annotations, MODEL_ANNOTATION_FLOATING_ADDRESS),
+                       object);
+    else if (kind == MODEL_GATEWAY_CLASS)
+        decode_gateway_class(&decoder, root->spec, object);
+    else if (kind == MODEL_REFERENCE_GRANT)
+        decode_reference_grant(&decoder, root->spec, object);
+    else
+        decode_gateway_route(&decoder, root->spec, object);
+    if (decoder.invalid_field != NULL) {
         object->problem = (struct model_gateway_problem){
             model_gateway_kinds[kind].is_route ? "UnsupportedValue" : "Invalid",
             "this field is not valid; install the standard definitions of the Gateway API to "
             "have it checked",
-            model_arena_text(&decoder.arena, decoder.invalid_field, strlen(decoder.invalid_field))};
+            decoder.invalid_field};
         object->hostnames_count = object->rules_count = object->from_count = object->to_count = 0;
     }
     object->memory = decoder.arena.chunks;

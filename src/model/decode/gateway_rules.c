@@ -6,53 +6,50 @@
 #include <strings.h>
 
 #include "base/ascii.h"
-#include "base/json_foreach.h"
-#include "base/json_text.h"
+#include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 #include "validation/formats.h"
 
 /* The limits of the specification. */
 #define RULE_MATCHES_MAX    64
 #define RULE_PATH_BYTES_MAX 1024
-#define RULE_WEIGHT_MAX     1000000
 /* The headers that one filter adds. A whole head can have 32 KiB. */
 #define RULE_EDITS_BYTES_MAX ((size_t)8 << 10)
 
-const json_t *model_gateway_list(struct model_decoder *decoder, const json_t *object,
-                                 const char *key, size_t items_max)
+size_t model_gateway_count(struct derivation *decoder, const char *key, size_t count,
+                           size_t count_max)
 {
-    const json_t *list = model_decode_list(decoder, object, key);
-    if (json_array_size(list) <= items_max)
-        return list;
-    model_decode_fail(decoder, key);
-    return NULL;
+    if (count <= count_max)
+        return count;
+    derive_fail(decoder, key);
+    return 0;
 }
 
-const char *model_gateway_text(struct model_decoder *decoder, const json_t *object, const char *key,
-                               const char *missing)
+const char *model_gateway_text(struct derivation *decoder, const char *key, const char *text)
 {
-    const json_t *value = json_object_get(object, key);
-    if (json_string_length(value) <= MODEL_NAME_CHARS_MAX)
-        return value != NULL ? model_decode_text(decoder, object, key) : missing;
-    model_decode_fail(decoder, key);
-    return missing;
+    return model_gateway_count(decoder, key, strlen(text), MODEL_NAME_CHARS_MAX) > 0
+               ? derive_text(decoder, text)
+               : "";
 }
 
-struct model_gateway_ref model_gateway_ref(struct model_decoder *decoder, const json_t *object,
+struct model_gateway_ref model_gateway_ref(struct derivation *decoder,
+                                           const struct kube_gateway_ref *ref,
                                            struct model_gateway_ref defaults)
 {
     return (struct model_gateway_ref){
-        .group = model_gateway_text(decoder, object, "group", defaults.group),
-        .kind = model_gateway_text(decoder, object, "kind", defaults.kind),
-        .namespace_name = model_gateway_text(decoder, object, "namespace", defaults.namespace_name),
-        .name = model_gateway_text(decoder, object, "name", ""),
-        .section = model_gateway_text(decoder, object, "sectionName", ""),
-        .port = (uint16_t)model_decode_integer(decoder, object, "port", 0, 1, UINT16_MAX),
+        .group = ref->has_group ? model_gateway_text(decoder, "group", ref->group) : defaults.group,
+        .kind = ref->has_kind ? model_gateway_text(decoder, "kind", ref->kind) : defaults.kind,
+        .namespace_name = ref->has_namespace_name
+                              ? model_gateway_text(decoder, "namespace", ref->namespace_name)
+                              : defaults.namespace_name,
+        .name = model_gateway_text(decoder, "name", ref->name),
+        .section = model_gateway_text(decoder, "sectionName", ref->section_name),
+        .port = (uint16_t)ref->port,
     };
 }
 
 struct rule_decoder {
-    struct model_decoder *decoder;
+    struct derivation *decoder;
     const struct model_gateway_object *route;
     struct model_gateway_rule *rule;
 };
@@ -89,20 +86,20 @@ static bool rule_is_header(const char *name, const char *value)
 /* ---- Matches */
 
 /* Of several items with the same name, only the first counts. */
-static bool decode_match_values(const struct rule_decoder *state, const json_t *match,
-                                const char *key, int (*compare)(const char *, const char *),
-                                const char **ret_lines)
+static bool decode_match_values(const struct rule_decoder *state,
+                                struct kube_gateway_value_list list, const char *key,
+                                int (*compare)(const char *, const char *), const char **ret_lines)
 {
-    struct model_decoder *decoder = state->decoder;
-    const json_t *list = model_gateway_list(decoder, match, key, MODEL_GATEWAY_ITEMS_MAX);
+    const size_t count =
+        model_gateway_count(state->decoder, key, list.count, MODEL_GATEWAY_ITEMS_MAX);
     const char *names[MODEL_GATEWAY_ITEMS_MAX];
     buf_auto_t lines = BUF_INIT;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        const char *value = model_decode_text(decoder, item, "value");
+    for (size_t i = 0; i < count; i++) {
+        const struct kube_gateway_value *item = list.items[i];
+        const char *value = item->value;
         size_t first = 0;
-        names[i] = model_decode_text(decoder, item, "name");
-        if (strcmp(model_gateway_text(decoder, item, "type", "Exact"), "Exact") != 0)
+        names[i] = item->name;
+        if (strcmp(item->type, "Exact") != 0)
             return rule_rejects(state, "a header or query match whose type is not Exact");
         if (!rule_is_header(names[i], value))
             return rule_rejects(state, "a header or query match with an invalid name or value");
@@ -115,55 +112,64 @@ static bool decode_match_values(const struct rule_decoder *state, const json_t *
     return true;
 }
 
-static bool decode_http_match(const struct rule_decoder *state, const json_t *item,
+static bool decode_http_match(const struct rule_decoder *state,
+                              const struct kube_gateway_match *item,
                               struct model_gateway_match *match)
 {
-    struct model_decoder *decoder = state->decoder;
-    const json_t *path = model_decode_object(decoder, item, "path");
-    const char *type = model_gateway_text(decoder, path, "type", "PathPrefix");
-    if (json_object_get(path, "value") != NULL)
-        match->path = model_decode_text(decoder, path, "value");
+    struct derivation *decoder = state->decoder;
+    const struct kube_gateway_path *path = item->path;
+    const char *type = path->type;
+    char method[MODEL_NAME_CHARS_MAX + 1];
+    if (!slice_text(item->method, method, sizeof(method)) && item->method.size_bytes > 0)
+        derive_fail(decoder, "method");
+    match->path = derive_text(decoder, path->value);
     match->exact = strcmp(type, "Exact") == 0;
-    match->conditions.method = model_gateway_text(decoder, item, "method", "");
+    match->conditions.method = derive_text(decoder, method);
     if (!match->exact && strcmp(type, "PathPrefix") != 0)
         return rule_rejects(state, "a path whose type is neither Exact nor PathPrefix");
-    return decode_match_values(state, item, "queryParams", strcmp, &match->conditions.parameters);
+    return decode_match_values(state, item->query_params, "queryParams", strcmp,
+                               &match->conditions.parameters);
 }
 
 /* A gRPC call is a request for the path /SERVICE/METHOD. */
-static bool decode_grpc_match(const struct rule_decoder *state, const json_t *item,
+static bool decode_grpc_match(const struct rule_decoder *state,
+                              const struct kube_gateway_match *item,
                               struct model_gateway_match *match)
 {
-    struct model_decoder *decoder = state->decoder;
-    const json_t *wanted = model_decode_object(decoder, item, "method");
-    const char *service = model_decode_text(decoder, wanted, "service");
-    const char *method = model_decode_text(decoder, wanted, "method");
+    struct derivation *decoder = state->decoder;
+    KUBE_LOCAL(gateway_method, wanted, item->method);
+    if (item->method.size_bytes > 0)
+        derive_fail(decoder, wanted->is_set ? wanted->invalid_field : "method");
+    const char *service = wanted->service;
+    const char *method = wanted->method;
     buf_auto_t path = BUF_INIT;
     match->exact = method[0] != '\0';
     buf_printf(&path, "/%s%s%s", service, match->exact ? "/" : "", method);
     match->path = rule_keep(state, &path);
-    if (strcmp(model_gateway_text(decoder, wanted, "type", "Exact"), "Exact") != 0)
+    if (strcmp(wanted->type, "Exact") != 0)
         return rule_rejects(state, "a method match whose type is not Exact");
     return service[0] != '\0' || !match->exact ||
            rule_rejects(state, "a method match without a service");
 }
 
 /* Returns false if it has left out a match that is not supported. */
-static bool decode_matches(const struct rule_decoder *state, const json_t *item)
+static bool decode_matches(const struct rule_decoder *state, const struct kube_gateway_rule *item)
 {
-    struct model_decoder *decoder = state->decoder;
-    const json_t *list = model_gateway_list(decoder, item, "matches", RULE_MATCHES_MAX);
-    const size_t count = json_array_size(list);
+    struct derivation *decoder = state->decoder;
+    const size_t count =
+        model_gateway_count(decoder, "matches", item->matches.count, RULE_MATCHES_MAX);
     struct model_gateway_match *matches =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_match, count + 1);
     state->rule->matches = matches;
     /* A rule without matches has an empty one. */
     for (size_t i = 0; i < count || i == 0; i++) {
-        const json_t *given = count > 0 ? model_decode_item(decoder, list, i) : NULL;
+        const struct kube_gateway_match *given =
+            count > 0 ? item->matches.items[i] : &kube_gateway_match_unset;
         struct model_gateway_match match = {.path = "/", .conditions = {"", "", ""}};
         if ((state->route->kind == MODEL_GRPC_ROUTE ? decode_grpc_match
                                                     : decode_http_match)(state, given, &match) &&
-            decode_match_values(state, given, "headers", strcasecmp, &match.conditions.headers) &&
+            decode_match_values(state, given->headers, "headers", strcasecmp,
+                                &match.conditions.headers) &&
             (rule_is_path(match.path) || rule_rejects(state, "a match with an invalid path")))
             matches[state->rule->matches_count++] = match;
     }
@@ -203,21 +209,22 @@ static void put_header_edit(const struct rule_decoder *state, const char *name, 
 }
 
 /* Appends to `*edits`. */
-static void decode_header_modifier(const struct rule_decoder *state, const json_t *modifier,
+static void decode_header_modifier(const struct rule_decoder *state,
+                                   const struct kube_gateway_header_modifier *modifier,
                                    const char **edits)
 {
-    static const char *const keys[] = {"set", "add"};
-    struct model_decoder *decoder = state->decoder;
+    struct derivation *decoder = state->decoder;
     buf_auto_t text = BUF_INIT;
     buf_append_text(&text, *edits);
-    JSON_ARRAY_FOREACH (name,
-                        model_gateway_list(decoder, modifier, "remove", MODEL_GATEWAY_ITEMS_MAX))
-        put_header_edit(state, json_text(name), true, NULL, &text);
-    for (size_t i = 0; i < 2; i++)
-        JSON_ARRAY_FOREACH (item,
-                            model_gateway_list(decoder, modifier, keys[i], MODEL_GATEWAY_ITEMS_MAX))
-            put_header_edit(state, json_text(json_object_get(item, "name")), i == 0,
-                            model_decode_text(decoder, item, "value"), &text);
+    (void)model_gateway_count(decoder, "remove", modifier->remove.count, MODEL_GATEWAY_ITEMS_MAX);
+    (void)model_gateway_count(decoder, "set", modifier->set.count, MODEL_GATEWAY_ITEMS_MAX);
+    (void)model_gateway_count(decoder, "add", modifier->add.count, MODEL_GATEWAY_ITEMS_MAX);
+    KUBE_FOREACH (name, modifier->remove)
+        put_header_edit(state, name, true, NULL, &text);
+    KUBE_FOREACH (item, modifier->set)
+        put_header_edit(state, item->name, true, item->value, &text);
+    KUBE_FOREACH (item, modifier->add)
+        put_header_edit(state, item->name, false, item->value, &text);
     if (text.size_bytes <= RULE_EDITS_BYTES_MAX)
         *edits = rule_keep(state, &text);
     else
@@ -225,20 +232,20 @@ static void decode_header_modifier(const struct rule_decoder *state, const json_
 }
 
 /* Decodes the parts that a redirect and a rewrite have in common. Returns the host name. */
-static const char *decode_new_url(const struct rule_decoder *state, const json_t *filter)
+static const char *decode_new_url(const struct rule_decoder *state,
+                                  const struct kube_gateway_url *filter)
 {
-    struct model_decoder *decoder = state->decoder;
+    struct derivation *decoder = state->decoder;
     struct model_gateway_rule *rule = state->rule;
-    const json_t *path = model_decode_object(decoder, filter, "path");
-    const char *type = model_decode_text(decoder, path, "type");
-    const char *host = model_gateway_text(decoder, filter, "hostname", "");
+    const struct kube_gateway_path *path = filter->path;
+    const char *type = path->type;
+    const char *host = model_gateway_text(decoder, "hostname", filter->hostname);
     if (host[0] != '\0' && !model_format_fits(MODEL_FORMAT_SUBDOMAIN, host))
         (void)rule_rejects(state, "a filter with an invalid hostname");
-    if (path == NULL)
+    if (!path->is_set)
         return host;
     rule->replaces_all = strcmp(type, "ReplaceFullPath") == 0;
-    const char *text = model_decode_text(
-        decoder, path, rule->replaces_all ? "replaceFullPath" : "replacePrefixMatch");
+    const char *text = rule->replaces_all ? path->replace_full_path : path->replace_prefix_match;
     size_t size_bytes = strlen(text);
     /* A prefix consists of whole segments, so its trailing slash means nothing. */
     while (!rule->replaces_all && size_bytes > 0 && text[size_bytes - 1] == '/')
@@ -250,22 +257,22 @@ static const char *decode_new_url(const struct rule_decoder *state, const json_t
     return host;
 }
 
-static void decode_redirect(const struct rule_decoder *state, const json_t *filter)
+static void decode_redirect(const struct rule_decoder *state, const struct kube_gateway_url *filter)
 {
     static const char *const schemes[] = {"", "http", "https", NULL};
-    struct model_decoder *decoder = state->decoder;
+    struct derivation *decoder = state->decoder;
     struct model_gateway_rule *rule = state->rule;
-    const int64_t status = model_decode_integer(decoder, filter, "statusCode", 302, 100, 599);
+    const int64_t status = filter->status_code;
     rule->redirect_status = (uint16_t)status;
     rule->location.host = decode_new_url(state, filter);
-    rule->location.scheme = model_gateway_text(decoder, filter, "scheme", "");
-    rule->location.port = (uint16_t)model_decode_integer(decoder, filter, "port", 0, 1, UINT16_MAX);
+    rule->location.scheme = model_gateway_text(decoder, "scheme", filter->scheme);
+    rule->location.port = (uint16_t)filter->port;
     if (!string_in_list(rule->location.scheme, schemes) ||
         ((status < 301 || status > 303) && status != 307 && status != 308))
         (void)rule_rejects(state, "a redirect with this scheme or status code");
 }
 
-static void decode_rewrite(const struct rule_decoder *state, const json_t *filter)
+static void decode_rewrite(const struct rule_decoder *state, const struct kube_gateway_url *filter)
 {
     const char *host = decode_new_url(state, filter);
     buf_auto_t edits = BUF_INIT;
@@ -277,56 +284,52 @@ static void decode_rewrite(const struct rule_decoder *state, const json_t *filte
 }
 
 static struct model_gateway_ref decode_service_ref(const struct rule_decoder *state,
-                                                   const json_t *ref)
+                                                   const struct kube_gateway_ref *ref)
 {
     return model_gateway_ref(
         state->decoder, ref,
         (struct model_gateway_ref){"", "Service", state->route->namespace_name, "", "", 0});
 }
 
-static void decode_mirror(const struct rule_decoder *state, const json_t *filter)
+static void decode_mirror(const struct rule_decoder *state,
+                          const struct kube_gateway_mirror *filter)
 {
-    struct model_decoder *decoder = state->decoder;
-    const json_t *fraction = model_decode_object(decoder, filter, "fraction");
-    const int64_t total = model_decode_integer(decoder, fraction, "denominator", 100, 1, INT32_MAX);
-    const int64_t part = fraction != NULL
-                             ? model_decode_integer(decoder, fraction, "numerator", 0, 0, total)
-                             : model_decode_integer(decoder, filter, "percent", 100, 0, 100);
+    struct derivation *decoder = state->decoder;
+    const struct kube_gateway_fraction *fraction = filter->fraction;
+    const int64_t total = fraction->denominator;
+    const int64_t part = fraction->is_set ? fraction->numerator : filter->percent;
+    if (part > total)
+        derive_fail(decoder, "numerator");
     if (state->rule->mirror.name != NULL)
         (void)rule_rejects(state, "more than one RequestMirror");
-    state->rule->mirror =
-        decode_service_ref(state, model_decode_object(decoder, filter, "backendRef"));
+    state->rule->mirror = decode_service_ref(state, filter->backend_ref);
     state->rule->mirror_share = (uint32_t)(part * MODEL_ROUTE_MIRROR_ALL / total);
 }
 
 /* `edits` are those of the rule, or of one of its backends, which can have no other filters. */
-static void decode_filters(const struct rule_decoder *state, const json_t *parent,
-                           struct model_route_edits *edits)
+static void decode_filters(const struct rule_decoder *state,
+                           struct kube_gateway_filter_list filters, struct model_route_edits *edits)
 {
-    struct model_decoder *decoder = state->decoder;
+    struct derivation *decoder = state->decoder;
     const bool is_of_rule = edits == &state->rule->edits;
     *edits = (struct model_route_edits){"", ""};
-    JSON_ARRAY_FOREACH (filter,
-                        model_gateway_list(decoder, parent, "filters", MODEL_GATEWAY_ITEMS_MAX)) {
-        const char *type = json_text(json_object_get(filter, "type"));
+    filters.count = model_gateway_count(decoder, "filters", filters.count, MODEL_GATEWAY_ITEMS_MAX);
+    KUBE_FOREACH (filter, filters) {
+        const char *type = filter->type;
         if (strcmp(type, "RequestHeaderModifier") == 0)
-            decode_header_modifier(state,
-                                   model_decode_object(decoder, filter, "requestHeaderModifier"),
-                                   &edits->request);
+            decode_header_modifier(state, filter->request_header_modifier, &edits->request);
         else if (strcmp(type, "ResponseHeaderModifier") == 0)
-            decode_header_modifier(state,
-                                   model_decode_object(decoder, filter, "responseHeaderModifier"),
-                                   &edits->response);
+            decode_header_modifier(state, filter->response_header_modifier, &edits->response);
         else if (strcmp(type, "ExtensionRef") == 0)
             state->rule->has_extension = true;
         else if (!is_of_rule)
             (void)rule_rejects(state, "a filter of a backend that is not a header modifier");
         else if (strcmp(type, "RequestRedirect") == 0)
-            decode_redirect(state, model_decode_object(decoder, filter, "requestRedirect"));
+            decode_redirect(state, filter->request_redirect);
         else if (strcmp(type, "URLRewrite") == 0)
-            decode_rewrite(state, model_decode_object(decoder, filter, "urlRewrite"));
+            decode_rewrite(state, filter->url_rewrite);
         else if (strcmp(type, "RequestMirror") == 0)
-            decode_mirror(state, model_decode_object(decoder, filter, "requestMirror"));
+            decode_mirror(state, filter->request_mirror);
         else
             (void)rule_rejects(state, "a filter of this type");
     }
@@ -335,58 +338,60 @@ static void decode_filters(const struct rule_decoder *state, const json_t *paren
 /* ---- Rules */
 
 /* The proxy does not retry after a timeout, so the shorter one always decides. */
-static void decode_timeouts(const struct rule_decoder *state, const json_t *timeouts)
+static void decode_timeouts(const struct rule_decoder *state,
+                            const struct kube_gateway_timeouts *timeouts)
 {
-    static const char *const keys[] = {"request", "backendRequest"};
+    const char *const limits[] = {timeouts->request, timeouts->backend_request};
     struct model_gateway_rule *rule = state->rule;
     for (size_t i = 0; i < 2; i++) {
         struct error ignored = ERROR_INIT;
         uint64_t limit_ms = 0;
-        if (duration_parse(model_gateway_text(state->decoder, timeouts, keys[i], "0s"), &limit_ms,
-                           &ignored) < 0)
+        if (duration_parse(limits[i], &limit_ms, &ignored) < 0)
             (void)rule_rejects(state, "a timeout that is not a duration");
         if (limit_ms != 0 && (rule->limit_ms == 0 || limit_ms < rule->limit_ms))
             rule->limit_ms = limit_ms;
     }
 }
 
-static void decode_backends(const struct rule_decoder *state, const json_t *item)
+static void decode_backends(const struct rule_decoder *state, const struct kube_gateway_rule *item)
 {
-    struct model_decoder *decoder = state->decoder;
-    const json_t *list = model_gateway_list(decoder, item, "backendRefs", MODEL_GATEWAY_ITEMS_MAX);
+    struct derivation *decoder = state->decoder;
+    const size_t count = model_gateway_count(decoder, "backendRefs", item->backend_refs.count,
+                                             MODEL_GATEWAY_ITEMS_MAX);
     struct model_gateway_backend *backends =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_backend, json_array_size(list));
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_backend, count);
     state->rule->backends = backends;
-    state->rule->backends_count = json_array_size(list);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *given = model_decode_item(decoder, list, i);
-        backends[i].ref = decode_service_ref(state, given);
-        backends[i].weight =
-            (uint32_t)model_decode_integer(decoder, given, "weight", 1, 0, RULE_WEIGHT_MAX);
-        decode_filters(state, given, &backends[i].edits);
+    state->rule->backends_count = count;
+    for (size_t i = 0; i < count; i++) {
+        const struct kube_gateway_backend *given = item->backend_refs.items[i];
+        KUBE_LOCAL(gateway_ref, ref, given->json);
+        derive_fail(decoder, ref->invalid_field);
+        backends[i].ref = decode_service_ref(state, ref);
+        backends[i].weight = given->weight;
+        decode_filters(state, given->filters, &backends[i].edits);
     }
 }
 
-void model_gateway_rules(struct model_decoder *decoder, const json_t *spec,
+void model_gateway_rules(struct derivation *decoder, const struct kube_gateway_route_spec *spec,
                          struct model_gateway_object *route)
 {
-    const json_t *list = model_gateway_list(decoder, spec, "rules", MODEL_GATEWAY_ITEMS_MAX);
+    const size_t count =
+        model_gateway_count(decoder, "rules", spec->rules.count, MODEL_GATEWAY_ITEMS_MAX);
     struct model_gateway_rule *rules =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_rule, json_array_size(list));
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_gateway_rule, count);
     bool is_unguarded = false;
     route->rules = rules;
-    route->rules_count = json_array_size(list);
+    route->rules_count = count;
     for (size_t i = 0; i < route->rules_count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
+        const struct kube_gateway_rule *item = spec->rules.items[i];
         const struct rule_decoder state = {decoder, route, &rules[i]};
         rules[i] = (struct model_gateway_rule){.replacement = "", .location = {"", "", 0}};
-        decode_filters(&state, item, &rules[i].edits);
+        decode_filters(&state, item->filters, &rules[i].edits);
         decode_backends(&state, item);
         const bool lacks_filter = rules[i].unsupported != NULL || rules[i].has_extension;
         is_unguarded |= !decode_matches(&state, item) && lacks_filter;
-        decode_timeouts(&state, model_decode_object(decoder, item, "timeouts"));
-        if (json_object_get(item, "retry") != NULL ||
-            json_object_get(item, "sessionPersistence") != NULL)
+        decode_timeouts(&state, item->timeouts);
+        if (item->retry.size_bytes > 0 || item->session_persistence.size_bytes > 0)
             (void)rule_rejects(&state, "retry or sessionPersistence");
     }
     /* The filter may restrict access, and any rule could get the requests that it was meant for. */

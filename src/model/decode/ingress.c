@@ -5,11 +5,7 @@
 #include <string.h>
 
 #include "access_annotations.h"
-#include "base/json_foreach.h"
-#include "decoder.h"
-#include "encoding/json/json.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "derive.h"
 #include "validation/foreign_annotations.h"
 
 /* Default idle timeout. It exceeds ingress-nginx's 60 s because model inference can take
@@ -90,7 +86,8 @@ static uint64_t seconds_of(const char *text, uint64_t default_s)
     return text != NULL ? strtoull(text, NULL, 10) : default_s;
 }
 
-static void decode_protection(const struct model_pairs *annotations, struct model_ingress *ingress)
+static void decode_protection(struct derivation *decoder, const struct model_pairs *annotations,
+                              struct model_ingress *ingress)
 {
     const char *wanted = annotation(annotations, "ssl-redirect");
     if (is_true(annotation(annotations, "force-ssl-redirect")))
@@ -104,7 +101,7 @@ static void decode_protection(const struct model_pairs *annotations, struct mode
     for (size_t i = 0; i < annotations->count && ingress->unenforced[0] == '\0'; i++)
         if (model_foreign_annotation_protects(annotations->items[i].key,
                                               annotations->items[i].value))
-            ingress->unenforced = annotations->items[i].key;
+            ingress->unenforced = derive_text(decoder, annotations->items[i].key);
 }
 
 static void decode_options(const struct model_pairs *annotations, struct model_ingress *ingress)
@@ -113,23 +110,16 @@ static void decode_options(const struct model_pairs *annotations, struct model_i
     uint64_t read_s =
         seconds_of(annotation(annotations, "proxy-read-timeout"), IDLE_TIMEOUT_S_DEFAULT);
     uint64_t send_s = seconds_of(annotation(annotations, "proxy-send-timeout"), read_s);
-    const char *class = model_pairs_get(annotations, "kubernetes.io/ingress.class");
     ingress->idle_timeout_ms = 1000 * (read_s > send_s ? read_s : send_s);
     ingress->body_bytes_max = UINT64_MAX;
     if (size != NULL)
         (void)model_ingress_size(size, &ingress->body_bytes_max);
     const char *protocol = annotation(annotations, "backend-protocol");
     ingress->backend_h2 = protocol != NULL && strcmp(protocol, "GRPC") == 0;
-    if (ingress->class_name[0] == '\0' && class != NULL)
-        ingress->class_name = class;
 }
 
-static const char *text_or_empty(const char *text)
-{
-    return text != NULL ? text : "";
-}
-
-static struct model_ingress_canary decode_canary(const struct model_pairs *annotations)
+static struct model_ingress_canary decode_canary(struct derivation *decoder,
+                                                 const struct model_pairs *annotations)
 {
     const char *weight = annotation(annotations, "canary-weight");
     const char *total = annotation(annotations, "canary-weight-total");
@@ -144,98 +134,84 @@ static struct model_ingress_canary decode_canary(const struct model_pairs *annot
         return (struct model_ingress_canary){
             .header = "", .header_value = "", .cookie = "", .stopped = ""};
     struct model_ingress_canary canary = {
-        .header = text_or_empty(annotation(annotations, "canary-by-header")),
-        .header_value = text_or_empty(annotation(annotations, "canary-by-header-value")),
-        .cookie = text_or_empty(annotation(annotations, "canary-by-cookie")),
+        .header = derive_text(decoder, annotation(annotations, "canary-by-header")),
+        .header_value = derive_text(decoder, annotation(annotations, "canary-by-header-value")),
+        .cookie = derive_text(decoder, annotation(annotations, "canary-by-cookie")),
         .weight = weight != NULL && stopped == NULL ? (uint32_t)strtoul(weight, NULL, 10) : 0,
         .weight_total =
             total != NULL ? (uint32_t)strtoul(total, NULL, 10) : MODEL_INGRESS_WEIGHT_TOTAL,
         .mirrors = is_true(model_pairs_get(annotations, MODEL_ANNOTATION_CANARY_MIRROR)),
         .errors_max_percent = errors_max_percent,
-        .stopped = text_or_empty(stopped),
+        .stopped = derive_text(decoder, stopped),
     };
     if (steps != NULL)
         (void)model_canary_steps_parse(steps, canary.weight_total, &canary.steps, &ignored);
     return canary;
 }
 
-static void decode_service(struct model_decoder *decoder, const json_t *backend,
+static void decode_service(struct derivation *decoder, const struct kube_ingress_backend *backend,
                            struct model_ingress_route *route)
 {
-    const json_t *service = model_decode_object(decoder, backend, "service");
-    const json_t *port = model_decode_object(decoder, service, "port");
+    const struct kube_ingress_service_backend *service = backend->service;
+    const struct kube_service_backend_port *port = service->port;
     char number[8];
-    route->service = model_decode_text(decoder, service, "name");
-    route->port = model_decode_text(decoder, port, "name");
+    route->service = derive_text(decoder, service->name);
+    route->port = derive_text(decoder, port->name);
     if (route->port[0] != '\0')
         return;
-    int length = snprintf(number, sizeof(number), "%u",
-                          (unsigned)model_decode_integer(decoder, port, "number", 0, 1, 65535));
+    int length = snprintf(number, sizeof(number), "%u", (unsigned)port->number);
     route->port = model_arena_text(&decoder->arena, number, (size_t)length);
 }
 
-static void decode_path(struct model_decoder *decoder, const json_t *item, const char *rewrite,
-                        struct model_ingress_route *route)
+static void decode_path(struct derivation *decoder, const struct kube_http_ingress_path *item,
+                        const char *rewrite, struct model_ingress_route *route)
 {
-    static const char *const types[] = {"Exact", "Prefix", "ImplementationSpecific", NULL};
-    const char *path = model_decode_text(decoder, item, "path");
+    const char *path = item->path;
     size_t path_bytes, replacement_bytes = 0;
     int rest;
-    route->exact = model_decode_choice(decoder, item, "pathType", types, 1) == 0;
+    route->exact = item->path_type == KUBE_PATH_TYPE_EXACT;
     if (!model_ingress_pattern(path, &path_bytes, &rest) ||
         path_bytes > MODEL_INGRESS_PATH_BYTES_MAX ||
         (rewrite != NULL &&
          !model_ingress_rewrite(rewrite, rest, &replacement_bytes, &route->replaces_all)))
-        model_decode_fail(decoder, "path");
+        derive_fail(decoder, "path");
     route->path = path_bytes > 0 ? model_arena_text(&decoder->arena, path, path_bytes) : "/";
     route->replacement =
         replacement_bytes > 0 ? model_arena_text(&decoder->arena, rewrite, replacement_bytes) : "";
-    decode_service(decoder, model_decode_object(decoder, item, "backend"), route);
+    decode_service(decoder, item->backend, route);
 }
 
-static size_t count_paths(const json_t *rules)
+static void decode_rules(struct derivation *decoder, const struct kube_ingress_spec *spec,
+                         const char *rewrite, struct model_ingress *ingress)
 {
-    size_t count = 0;
-    JSON_ARRAY_FOREACH (rule, rules) {
-        const json_t *http = json_object_get(rule, "http");
-        count += json_array_size(json_object_get(http, "paths"));
-    }
-    return count;
-}
-
-static void decode_rules(struct model_decoder *decoder, const json_t *spec, const char *rewrite,
-                         struct model_ingress *ingress)
-{
-    const json_t *rules = model_decode_list(decoder, spec, "rules");
-    const json_t *default_backend = model_decode_object(decoder, spec, "defaultBackend");
+    const struct kube_ingress_backend *default_backend = spec->default_backend;
     /* The default backend adds a route for each rule's host and one for all other hosts. */
-    size_t count = count_paths(rules) + json_array_size(rules) + 1;
-    if (json_array_size(rules) > MODEL_INGRESS_RULES_MAX ||
+    size_t count = spec->rules.count + 1;
+    KUBE_FOREACH (rule, spec->rules)
+        count += rule->http->paths.count;
+    if (spec->rules.count > MODEL_INGRESS_RULES_MAX ||
         count > MODEL_INGRESS_RULES_MAX * (MODEL_INGRESS_PATHS_MAX + 1) + 1 ||
         (rewrite != NULL && strlen(rewrite) > MODEL_INGRESS_PATH_BYTES_MAX)) {
-        model_decode_fail(decoder, "rules");
+        derive_fail(decoder, "rules");
         return;
     }
     struct model_ingress_route *routes =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_ingress_route, count);
     struct model_ingress_route *route = routes;
-    for (size_t i = 0; i < json_array_size(rules); i++) {
-        const json_t *rule = model_decode_item(decoder, rules, i);
-        const char *host = model_decode_text(decoder, rule, "host");
-        const json_t *paths =
-            model_decode_list(decoder, model_decode_object(decoder, rule, "http"), "paths");
-        for (size_t j = 0; j < json_array_size(paths); j++, route++) {
+    KUBE_FOREACH (rule, spec->rules) {
+        const char *host = derive_text(decoder, rule->host);
+        KUBE_FOREACH (item, rule->http->paths) {
             *route = (struct model_ingress_route){.host = host};
-            decode_path(decoder, model_decode_item(decoder, paths, j), rewrite, route);
+            decode_path(decoder, item, rewrite, route++);
         }
-        if (default_backend == NULL || host[0] == '\0')
+        if (!default_backend->is_set || host[0] == '\0')
             continue;
         /* A rule without paths covers its whole host. */
-        const char *path = json_array_size(paths) > 0 ? "" : "/";
+        const char *path = rule->http->paths.count > 0 ? "" : "/";
         *route = (struct model_ingress_route){.host = host, .path = path, .replacement = ""};
         decode_service(decoder, default_backend, route++);
     }
-    if (default_backend != NULL) {
+    if (default_backend->is_set) {
         *route = (struct model_ingress_route){.host = "", .path = "", .replacement = ""};
         decode_service(decoder, default_backend, route++);
     }
@@ -245,7 +221,7 @@ static void decode_rules(struct model_decoder *decoder, const json_t *spec, cons
 
 /* Lists the distinct hosts of the routes. Quadratic only in the number of rules, because the routes
  * of a rule share one host pointer. */
-static void list_hosts(struct model_decoder *decoder, struct model_ingress *ingress)
+static void list_hosts(struct derivation *decoder, struct model_ingress *ingress)
 {
     struct model_ingress_host hosts[MODEL_INGRESS_RULES_MAX + 1];
     size_t count = 0;
@@ -268,20 +244,19 @@ static void list_hosts(struct model_decoder *decoder, struct model_ingress *ingr
     ingress->hosts_count = count;
 }
 
-static void decode_certificates(struct model_decoder *decoder, const json_t *spec,
+static void decode_certificates(struct derivation *decoder, const struct kube_ingress_spec *spec,
                                 struct model_ingress *ingress)
 {
-    const json_t *list = model_decode_list(decoder, spec, "tls");
-    size_t count = json_array_size(list);
+    const size_t count = spec->tls.count;
     ingress->certificates =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_ingress_certificate, count);
     for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
+        const struct kube_ingress_tls *item = spec->tls.items[i];
         struct model_ingress_certificate *certificate = &ingress->certificates[i];
-        certificate->secret = model_decode_text(decoder, item, "secretName");
+        certificate->secret = derive_text(decoder, item->secret_name);
         certificate->secret_namespace = ingress->namespace_name;
-        certificate->hosts =
-            model_decode_strings(decoder, item, "hosts", &certificate->hosts_count);
+        certificate->hosts = derive_strings(decoder, item->hosts);
+        certificate->hosts_count = item->hosts.count;
     }
     ingress->certificates_count = count;
 }
@@ -296,7 +271,7 @@ struct model_ingress model_ingress_empty(const char *namespace_name, const char 
         .unenforced = "",
         .body_bytes_max = UINT64_MAX,
         .idle_timeout_ms = 1000 * IDLE_TIMEOUT_S_DEFAULT,
-        .canary = decode_canary(&(struct model_pairs){.count = 0}),
+        .canary = decode_canary(NULL, &(struct model_pairs){.count = 0}),
         .access = {.secret = "",
                    .realm = "",
                    .forward = {"", "", "", "", "", "", "", ""},
@@ -306,36 +281,35 @@ struct model_ingress model_ingress_empty(const char *namespace_name, const char 
 
 bool model_ingress_class_served(struct bytes body)
 {
-    json_auto_t *class = model_body_parse(body);
-    return strcmp(field_text(class, "spec.controller"), MODEL_INGRESS_CONTROLLER) == 0;
+    KUBE_LOCAL(ingress_class, class, body);
+    return strcmp(class->spec->controller, MODEL_INGRESS_CONTROLLER) == 0;
 }
 
 int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingress,
                          struct error *error)
 {
-    struct model_decoder decoder = {.invalid_field = ""};
-    model_json_prepare();
-    json_auto_t *root = model_body_parse(canonical);
-    const json_t *spec = model_decode_object(&decoder, root, "spec");
-    const json_t *meta = model_decode_object(&decoder, root, "metadata");
-    if (spec == NULL || meta == NULL)
-        model_decode_fail(&decoder, "spec");
-    struct model_pairs annotations = model_decode_pairs(&decoder, meta, "annotations");
+    KUBE_LOCAL(ingress, root, canonical);
+    const struct kube_ingress_spec *spec = root->spec;
+    struct derivation decoder = {
+        .invalid_field = spec->is_set && root->metadata->is_set ? root->invalid_field : "spec"};
+    struct model_pairs annotations = root->metadata->annotations;
     struct model_ingress ingress = {
-        .namespace_name = model_decode_text(&decoder, meta, "namespace"),
-        .name = model_decode_text(&decoder, meta, "name"),
-        .class_name = model_decode_text(&decoder, spec, "ingressClassName"),
+        .namespace_name = derive_text(&decoder, root->metadata->namespace_name),
+        .name = derive_text(&decoder, root->metadata->name),
+        .class_name = derive_text(
+            &decoder, spec->ingress_class_name[0] != '\0'
+                          ? spec->ingress_class_name
+                          : model_pairs_text(&annotations, "kubernetes.io/ingress.class")),
     };
     decode_certificates(&decoder, spec, &ingress);
     decode_rules(&decoder, spec, annotation(&annotations, "rewrite-target"), &ingress);
     list_hosts(&decoder, &ingress);
     decode_options(&annotations, &ingress);
-    decode_protection(&annotations, &ingress);
-    ingress.canary = decode_canary(&annotations);
-    ingress.access = model_decode_access(&decoder, meta);
-    if (model_decode_end(&decoder, error) != 0)
+    decode_protection(&decoder, &annotations, &ingress);
+    ingress.canary = decode_canary(&decoder, &annotations);
+    ingress.access = model_decode_access(&decoder, root->metadata);
+    if (derive_end(&decoder, &ingress.memory, error) < 0)
         return -1;
-    ingress.memory = decoder.arena.chunks;
     *ret_ingress = ingress;
     return 0;
 }

@@ -4,9 +4,7 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "decoder.h"
-#include "encoding/json/json.h"
-#include "model/encoding/json_parser.h"
+#include "derive.h"
 
 /* Splits a CIDR such as "10.1.0.0/16" into address and prefix length. */
 static bool parse(const char *text, struct address *ret_address, unsigned long *ret_bits)
@@ -47,117 +45,90 @@ bool model_subnet_is_ipv6(const char *text)
 }
 
 /* Returns false for an IPv6 block, which matches no pod. */
-static bool decode_block(struct model_decoder *decoder, const json_t *block,
+static bool decode_block(struct derivation *decoder, const struct kube_ip_block *block,
                          struct model_policy_peer *peer)
 {
-    const char *cidr = model_decode_text(decoder, block, "cidr");
-    size_t except_count;
-    const char *const *except = model_decode_strings(decoder, block, "except", &except_count);
+    const char *cidr = block->cidr;
+    const size_t except_count = block->except.count;
     if (!model_subnet_parse(cidr, &peer->block)) {
         if (!model_subnet_is_ipv6(cidr))
-            model_decode_fail(decoder, "cidr");
+            derive_fail(decoder, "cidr");
         return false;
     }
     struct model_subnet *parts =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_subnet, except_count + 1);
     for (size_t i = 0; i < except_count; i++)
-        if (!model_subnet_parse(except[i], &parts[i]))
-            model_decode_fail(decoder, "except");
+        if (!model_subnet_parse(block->except.items[i], &parts[i]))
+            derive_fail(decoder, "except");
     peer->is_block = true;
     peer->except = parts;
     peer->except_count = except_count;
     return true;
 }
 
-static bool decode_peer(struct model_decoder *decoder, const json_t *item,
+static bool decode_peer(struct derivation *decoder, const struct kube_network_policy_peer *item,
                         struct model_policy_peer *peer)
 {
-    const json_t *block = model_decode_object(decoder, item, "ipBlock");
     *peer = (struct model_policy_peer){.is_block = false};
-    if (block != NULL)
-        return decode_block(decoder, block, peer);
-    peer->pods = model_decode_selector(decoder, item, "podSelector");
-    peer->selects_namespaces = json_object_get(item, "namespaceSelector") != NULL;
-    peer->namespaces = model_decode_selector(decoder, item, "namespaceSelector");
+    if (item->ip_block->is_set)
+        return decode_block(decoder, item->ip_block, peer);
+    peer->pods = KUBE_COPY(&decoder->arena, item->pod_selector);
+    peer->selects_namespaces = item->namespace_selector->is_set;
+    peer->namespaces = KUBE_COPY(&decoder->arena, item->namespace_selector);
     return true;
 }
 
-static struct model_policy_port decode_port(struct model_decoder *decoder, const json_t *item)
+static struct model_policy_port decode_port(struct derivation *decoder,
+                                            const struct kube_network_policy_port *item)
 {
-    struct model_policy_port port = {
-        .protocol = (enum model_protocol)model_decode_choice(
-            decoder, item, "protocol", model_protocol_names, MODEL_PROTOCOL_TCP),
-        .name = "",
-        .last = UINT16_MAX};
-    const json_t *number = json_object_get(item, "port");
-    if (json_is_string(number)) {
-        port.name = model_decode_text(decoder, item, "port");
-    } else if (number != NULL) {
-        port.first = (uint16_t)model_decode_integer(decoder, item, "port", 0, 1, UINT16_MAX);
-        port.last = (uint16_t)model_decode_integer(decoder, item, "endPort", port.first, port.first,
-                                                   UINT16_MAX);
-    }
+    struct model_policy_port port = {.protocol = derive_protocol(item->protocol),
+                                     .name = derive_text(decoder, item->port.text),
+                                     .last = UINT16_MAX};
+    if (!item->has_port || port.name[0] != '\0')
+        return port;
+    port.first = (uint16_t)item->port.number;
+    port.last = item->has_end_port ? (uint16_t)item->end_port : port.first;
+    if (item->port.number < 1 || item->port.number > port.last)
+        derive_fail(decoder, "port");
     return port;
 }
 
-static void decode_rule(struct model_decoder *decoder, const json_t *item, const char *peers_key,
-                        struct model_policy_rule *rule)
+static void add_policy_rule(struct derivation *decoder, struct kube_network_policy_peer_list peers,
+                            struct kube_network_policy_port_list ports,
+                            struct model_policy_side *side)
 {
-    const json_t *peers = model_decode_list(decoder, item, peers_key);
-    const json_t *ports = model_decode_list(decoder, item, "ports");
-    size_t peers_count = json_array_size(peers), ports_count = json_array_size(ports);
-    struct model_policy_peer *peer_items =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_peer, peers_count + 1);
-    struct model_policy_port *port_items =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_port, ports_count + 1);
-    *rule = (struct model_policy_rule){.all_peers = peers_count == 0,
-                                       .peers = peer_items,
-                                       .ports = port_items,
-                                       .ports_count = ports_count};
-    for (size_t i = 0; i < peers_count; i++)
-        rule->peers_count += decode_peer(decoder, model_decode_item(decoder, peers, i),
-                                         &peer_items[rule->peers_count]);
-    for (size_t i = 0; i < ports_count; i++)
-        port_items[i] = decode_port(decoder, model_decode_item(decoder, ports, i));
-}
-
-static void decode_side(struct model_decoder *decoder, const json_t *spec, const char *key,
-                        const char *peers_key, struct model_policy_side *side)
-{
-    const json_t *rules = model_decode_list(decoder, spec, key);
-    size_t count = json_array_size(rules);
-    struct model_policy_rule *items =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_rule, count + 1);
-    for (size_t i = 0; i < count; i++)
-        decode_rule(decoder, model_decode_item(decoder, rules, i), peers_key, &items[i]);
-    side->rules = items;
-    side->rules_count = count;
+    struct model_policy_rule *rule = &side->rules[side->rules_count++];
+    rule->all_peers = peers.count == 0;
+    rule->peers = MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_peer, peers.count);
+    rule->ports = MODEL_ARENA_ARRAY(&decoder->arena, struct model_policy_port, ports.count);
+    KUBE_FOREACH (peer, peers)
+        rule->peers_count += decode_peer(decoder, peer, &rule->peers[rule->peers_count]);
+    KUBE_FOREACH (port, ports)
+        rule->ports[rule->ports_count++] = decode_port(decoder, port);
 }
 
 int model_network_policy_decode(struct bytes canonical, struct model_network_policy *ret_policy,
                                 struct error *error)
 {
-    struct model_decoder decoder = {.invalid_field = ""};
-    model_json_prepare();
-    json_auto_t *root = model_body_parse(canonical);
-    const json_t *spec = model_decode_object(&decoder, root, "spec");
-    const json_t *meta = model_decode_object(&decoder, root, "metadata");
-    size_t types_count;
-    const char *const *types = model_decode_strings(&decoder, spec, "policyTypes", &types_count);
+    KUBE_LOCAL(network_policy, root, canonical);
+    const struct kube_network_policy_spec *spec = root->spec;
+    struct derivation decoder = {
+        .invalid_field = spec->is_set && root->metadata->is_set ? root->invalid_field : "spec"};
     struct model_network_policy policy = {
-        .namespace_name = model_decode_text(&decoder, meta, "namespace"),
-        .name = model_decode_text(&decoder, meta, "name"),
-        .pods = model_decode_selector(&decoder, spec, "podSelector"),
+        .pods = KUBE_COPY(&decoder.arena, spec->pod_selector),
     };
-    decode_side(&decoder, spec, "ingress", "from", &policy.sides[MODEL_POLICY_INGRESS]);
-    decode_side(&decoder, spec, "egress", "to", &policy.sides[MODEL_POLICY_EGRESS]);
-    for (size_t i = 0; i < types_count; i++)
-        policy.sides[strcmp(types[i], "Egress") == 0].enabled = true;
-    if (spec == NULL || meta == NULL)
-        model_decode_fail(&decoder, "spec");
-    if (model_decode_end(&decoder, error) != 0)
+    struct model_policy_side *in = &policy.sides[MODEL_POLICY_INGRESS],
+                             *out = &policy.sides[MODEL_POLICY_EGRESS];
+    in->rules = MODEL_ARENA_ARRAY(&decoder.arena, struct model_policy_rule, spec->ingress.count);
+    out->rules = MODEL_ARENA_ARRAY(&decoder.arena, struct model_policy_rule, spec->egress.count);
+    KUBE_FOREACH (rule, spec->ingress)
+        add_policy_rule(&decoder, rule->from, rule->ports, in);
+    KUBE_FOREACH (rule, spec->egress)
+        add_policy_rule(&decoder, rule->to, rule->ports, out);
+    KUBE_FOREACH (type, spec->policy_types)
+        (type == KUBE_POLICY_TYPE_EGRESS ? out : in)->enabled = true;
+    if (derive_end(&decoder, &policy.memory, error) < 0)
         return -1;
-    policy.memory = decoder.arena.chunks;
     *ret_policy = policy;
     return 0;
 }

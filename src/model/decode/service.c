@@ -5,15 +5,16 @@
 #include "base/address.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "decoder.h"
+#include "derive.h"
 #include "encoding/json/json.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 
-#define SPACES " \t\r\n"
+#define AFFINITY_S_DEFAULT 10800
+#define SPACES             " \t\r\n"
 
 bool model_service_is_api(const char *namespace_name, const char *name)
 {
@@ -21,64 +22,40 @@ bool model_service_is_api(const char *namespace_name, const char *name)
            strcmp(name, MODEL_API_SERVICE_NAME) == 0;
 }
 
-static uint32_t decode_address(struct model_decoder *decoder, const char *text)
-{
-    struct address address;
-    struct error ignored = ERROR_INIT;
-    uint32_t ip = 0;
-    if (text[0] == '\0' || strcmp(text, "None") == 0)
-        return 0;
-    if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
-        model_decode_fail(decoder, "clusterIP");
-    for (size_t i = 12; i < sizeof(address.ip) && decoder->invalid_field[0] == '\0'; i++)
-        ip = ip << 8 | address.ip[i];
-    return ip;
-}
-
-static void decode_target(struct model_decoder *decoder, const json_t *item,
-                          struct model_service_port *port)
-{
-    bool named = json_is_string(json_object_get(item, "targetPort"));
-    port->target_name = named ? model_decode_text(decoder, item, "targetPort") : "";
-    if (!named)
-        port->target_port =
-            (uint16_t)model_decode_integer(decoder, item, "targetPort", port->port, 1, 65535);
-}
-
-static void decode_ports(struct model_decoder *decoder, const json_t *spec,
+static void decode_ports(struct derivation *decoder, struct kube_service_port_list list,
                          struct model_service *service)
 {
-    const json_t *list = model_decode_list(decoder, spec, "ports");
-    size_t count = json_array_size(list);
-    if (count == 0)
-        return;
-    if (count > MODEL_SERVICE_PORTS_MAX) {
-        model_decode_fail(decoder, "ports");
-        return;
-    }
     struct model_service_port *ports =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_service_port, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        ports[i] = (struct model_service_port){
-            .name = model_decode_text(decoder, item, "name"),
-            .protocol = (enum model_protocol)model_decode_choice(
-                decoder, item, "protocol", model_protocol_names, MODEL_PROTOCOL_TCP),
-            .port = (uint16_t)model_decode_integer(decoder, item, "port", 0, 1, 65535),
-            .node_port = (uint16_t)model_decode_integer(decoder, item, "nodePort", 0, 1, 65535),
-            .app_protocol = model_decode_text(decoder, item, "appProtocol")};
-        decode_target(decoder, item, &ports[i]);
-    }
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_service_port, list.count);
     service->ports = ports;
-    service->ports_count = count;
+    KUBE_FOREACH (item, list) {
+        const struct kube_int_or_string target = item->target_port;
+        const bool has_target = target.number != 0 || target.text[0] != '\0';
+        if (list.count > MODEL_SERVICE_PORTS_MAX || target.number < 0 || target.number > UINT16_MAX)
+            derive_fail(decoder, "ports");
+        ports[service->ports_count++] = (struct model_service_port){
+            .name = derive_text(decoder, item->name),
+            .protocol = derive_protocol(item->protocol),
+            .port = (uint16_t)item->port,
+            .node_port = (uint16_t)item->node_port,
+            .target_port = has_target ? (uint16_t)target.number : (uint16_t)item->port,
+            .target_name = derive_text(decoder, target.text),
+            .app_protocol = derive_text(decoder, item->app_protocol)};
+    }
 }
 
-/* Returns 0, which selects the default, for a value that is out of range. */
-static uint32_t decode_affinity_timeout_s(const json_t *spec)
+static struct model_pairs derive_pairs(struct derivation *decoder, struct model_pairs pairs)
 {
-    const int64_t default_s = 10800;
-    int64_t timeout_s = field_number(spec, "sessionAffinityConfig.clientIP.timeoutSeconds", 0);
-    return timeout_s > 0 && timeout_s < default_s ? (uint32_t)timeout_s : 0;
+    struct model_pair *items = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pair, pairs.count);
+    for (size_t i = 0; i < pairs.count; i++)
+        items[i] = (struct model_pair){derive_text(decoder, pairs.items[i].key),
+                                       derive_text(decoder, pairs.items[i].value)};
+    return (struct model_pairs){items, pairs.count};
+}
+
+static const char *service_annotation(const struct kube_service *service, const char *key)
+{
+    return model_pairs_text(&service->metadata->annotations, key);
 }
 
 static void append_trimmed(json_t *list, const char *text, size_t size_bytes)
@@ -104,14 +81,9 @@ static json_t *split_list(const char *text, size_t count_max)
     return list;
 }
 
-static const char *service_annotation(const json_t *service, const char *key)
-{
-    return json_text(json_object_get(field_at(service, "metadata.annotations"), key));
-}
-
 #define ANNOTATION_AND_PATH(key) {key, "metadata.annotations[" key "]"}
 
-struct model_address_request model_service_address_request(const json_t *service)
+struct model_address_request model_service_address_request(const struct kube_service *service)
 {
     /* Enough for a dual-stack list, and to notice more. */
     enum { ADDRESSES_MAX = 3 };
@@ -125,7 +97,7 @@ struct model_address_request model_service_address_request(const json_t *service
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
         json_auto_t *items = split_list(places[i].annotation != NULL
                                             ? service_annotation(service, places[i].annotation)
-                                            : field_text(service, places[i].path),
+                                            : service->spec->load_balancer_ip,
                                         ADDRESSES_MAX);
         const bool decides = request.field == NULL && json_array_size(items) > 0;
         if (decides)
@@ -140,31 +112,29 @@ struct model_address_request model_service_address_request(const json_t *service
     return request;
 }
 
-static void decode_floating_ip(struct model_decoder *decoder, const json_t *root,
+static void decode_floating_ip(struct derivation *decoder, const struct kube_service *root,
                                struct model_service *service)
 {
-    const json_t *annotations = field_at(root, "metadata.annotations");
-    service->sharing_key = model_decode_text(decoder, annotations, "metallb.io/allow-shared-ip");
-    if (service->sharing_key[0] == '\0')
-        service->sharing_key =
-            model_decode_text(decoder, annotations, "metallb.universe.tf/allow-shared-ip");
-    if (service->type != MODEL_SERVICE_LOAD_BALANCER)
+    const char *key = service_annotation(root, "metallb.io/allow-shared-ip");
+    if (key[0] == '\0')
+        key = service_annotation(root, "metallb.universe.tf/allow-shared-ip");
+    service->sharing_key = derive_text(decoder, key);
+    if (service->type != KUBE_SERVICE_TYPE_LOAD_BALANCER)
         return;
-    service->floating_ip = model_ipv4_parse(model_service_floating_annotation(root));
+    service->floating_ip =
+        model_ipv4_parse(service_annotation(root, MODEL_ANNOTATION_FLOATING_ADDRESS));
     service->floating_is_requested = service->floating_ip == model_service_address_request(root).ip;
 }
 
-json_t *model_service_source_ranges(const json_t *service)
+json_t *model_service_source_ranges(const struct kube_service *service)
 {
-    const json_t *field = field_at(service, "spec.loadBalancerSourceRanges");
-    if (json_array_size(field) == 0)
+    const struct model_strings field = service->spec->load_balancer_source_ranges;
+    if (field.count == 0)
         return split_list(service_annotation(service, MODEL_ANNOTATION_SOURCE_RANGES),
                           MODEL_SOURCE_RANGES_MAX + 1);
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(field) && i <= MODEL_SOURCE_RANGES_MAX; i++) {
-        const char *text = json_text(json_array_get(field, i));
-        append_trimmed(list, text, strlen(text));
-    }
+    for (size_t i = 0; i < field.count && i <= MODEL_SOURCE_RANGES_MAX; i++)
+        append_trimmed(list, field.items[i], strlen(field.items[i]));
     return list;
 }
 
@@ -177,11 +147,11 @@ static bool has_source(const struct model_service *service, struct model_subnet 
     return false;
 }
 
-static void decode_sources(struct model_decoder *decoder, const json_t *root,
+static void decode_sources(struct derivation *decoder, const struct kube_service *root,
                            struct model_service *service)
 {
     json_auto_t *ranges = model_service_source_ranges(root);
-    if (service->type != MODEL_SERVICE_LOAD_BALANCER || json_array_size(ranges) == 0)
+    if (service->type != KUBE_SERVICE_TYPE_LOAD_BALANCER || json_array_size(ranges) == 0)
         return;
     struct model_subnet *sources =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_subnet, json_array_size(ranges));
@@ -203,60 +173,50 @@ bool model_service_wants_all_ports(const json_t *service)
     return value != NULL && strcmp(value, "true") == 0;
 }
 
-static void decode_compose_settings(const json_t *meta, struct model_service *service)
+static void decode_compose_settings(const struct kube_service *root, struct model_service *service)
 {
     const bool is_of_project =
-        json_object_get(json_object_get(meta, "labels"), MODEL_LABEL_COMPOSE_PROJECT) != NULL;
-    const json_t *dotted =
-        json_object_get(json_object_get(meta, "annotations"), MODEL_ANNOTATION_DOTTED_NAME);
+        model_pairs_get(&root->metadata->labels, MODEL_LABEL_COMPOSE_PROJECT) != NULL;
+    service->all_ports =
+        strcmp(service_annotation(root, MODEL_ANNOTATION_ALL_PORTS), "true") == 0 &&
+        service->cluster_ip != 0 && service->selector.count > 0;
     service->has_tasks_name = is_of_project && (service->all_ports || service->headless);
-    service->has_dotted_name = strcmp(json_text(dotted), "true") == 0;
-    service->wants_loopback = is_of_project && service->type == MODEL_SERVICE_LOAD_BALANCER;
+    service->has_dotted_name =
+        strcmp(service_annotation(root, MODEL_ANNOTATION_DOTTED_NAME), "true") == 0;
+    service->wants_loopback = is_of_project && service->type == KUBE_SERVICE_TYPE_LOAD_BALANCER;
 }
 
 int model_service_decode(struct bytes canonical, struct model_service *ret_service,
                          struct error *error)
 {
-    static const char *const types[] = {"ClusterIP", "NodePort", "LoadBalancer", "ExternalName",
-                                        NULL};
-    static const char *const affinities[] = {"None", "ClientIP", NULL};
-    static const char *const policies[] = {"Cluster", "Local", NULL};
-    struct model_decoder decoder = {.invalid_field = ""};
-    model_json_prepare();
-    json_auto_t *root = model_body_parse(canonical);
-    json_t *spec = model_decode_object(&decoder, root, "spec");
-    const json_t *meta = model_decode_object(&decoder, root, "metadata");
-    if (spec == NULL || meta == NULL)
-        model_decode_fail(&decoder, "spec");
-    const char *cluster_ip = model_decode_text(&decoder, spec, "clusterIP");
+    KUBE_LOCAL(service, root, canonical);
+    const struct kube_service_spec *spec = root->spec;
+    struct derivation decoder = {
+        .invalid_field = spec->is_set && root->metadata->is_set ? root->invalid_field : "spec"};
+    const uint32_t timeout_s = spec->session_affinity_config->client_ip->timeout_seconds;
     struct model_service service = {
-        .namespace_name = model_decode_text(&decoder, meta, "namespace"),
-        .name = model_decode_text(&decoder, meta, "name"),
-        .type = (enum model_service_type)model_decode_choice(&decoder, spec, "type", types, 0),
-        .headless = strcmp(cluster_ip, "None") == 0,
-        .cluster_ip = decode_address(&decoder, cluster_ip),
-        .external_name = model_decode_text(&decoder, spec, "externalName"),
-        .selector = model_decode_pairs(&decoder, spec, "selector"),
-        .client_affinity =
-            model_decode_choice(&decoder, spec, "sessionAffinity", affinities, 0) == 1,
-        .affinity_timeout_s = decode_affinity_timeout_s(spec),
-        .publish_not_ready =
-            model_decode_boolean(&decoder, spec, "publishNotReadyAddresses", false),
-        .external_local =
-            model_decode_choice(&decoder, spec, "externalTrafficPolicy", policies, 0) == 1,
-        .internal_local =
-            model_decode_choice(&decoder, spec, "internalTrafficPolicy", policies, 0) == 1,
-        .prefers_local = strcmp(field_text(spec, "trafficDistribution"), "PreferSameNode") == 0,
+        .namespace_name = derive_text(&decoder, root->metadata->namespace_name),
+        .name = derive_text(&decoder, root->metadata->name),
+        .type = spec->type,
+        .headless = strcmp(spec->cluster_ip, "None") == 0,
+        .cluster_ip = model_ipv4_parse(spec->cluster_ip),
+        .external_name = derive_text(&decoder, spec->external_name),
+        .selector = derive_pairs(&decoder, spec->selector),
+        .client_affinity = spec->session_affinity == KUBE_SESSION_AFFINITY_CLIENT_IP,
+        .affinity_timeout_s = timeout_s < AFFINITY_S_DEFAULT ? timeout_s : 0,
+        .publish_not_ready = spec->publish_not_ready_addresses,
+        .external_local = spec->external_traffic_policy == KUBE_TRAFFIC_POLICY_LOCAL,
+        .internal_local = spec->internal_traffic_policy == KUBE_TRAFFIC_POLICY_LOCAL,
+        .prefers_local = strcmp(spec->traffic_distribution, "PreferSameNode") == 0,
     };
-    decode_ports(&decoder, spec, &service);
+    if (spec->cluster_ip[0] != '\0' && !service.headless && service.cluster_ip == 0)
+        derive_fail(&decoder, "clusterIP");
+    decode_ports(&decoder, spec->ports, &service);
     decode_floating_ip(&decoder, root, &service);
     decode_sources(&decoder, root, &service);
-    service.all_ports = model_service_wants_all_ports(root) && service.cluster_ip != 0 &&
-                        service.selector.count > 0;
-    decode_compose_settings(meta, &service);
-    if (model_decode_end(&decoder, error) != 0)
+    decode_compose_settings(root, &service);
+    if (derive_end(&decoder, &service.memory, error) < 0)
         return -1;
-    service.memory = decoder.arena.chunks;
     *ret_service = service;
     return 0;
 }
@@ -267,65 +227,57 @@ void model_service_fini(struct model_service *service)
     *service = (struct model_service){.memory = NULL};
 }
 
-static void decode_named_ports(struct model_decoder *decoder, const json_t *spec,
+static void decode_named_ports(struct derivation *decoder, const struct kube_pod_spec *spec,
                                struct model_pod_template *pod_template)
 {
-    const json_t *containers = model_decode_list(decoder, spec, "containers");
-    size_t total = model_count_ports(containers);
-    if (total == 0)
-        return;
+    size_t total = 0;
+    KUBE_FOREACH (container, spec->containers)
+        total += container->ports.count;
     pod_template->ports = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pod_template_port, total);
-    JSON_ARRAY_FOREACH (container, containers) {
-        const json_t *list = model_decode_list(decoder, container, "ports");
-        for (size_t j = 0; j < json_array_size(list); j++) {
-            const json_t *item = model_decode_item(decoder, list, j);
-            const char *name = model_decode_text(decoder, item, "name");
-            if (name[0] == '\0')
-                continue;
-            pod_template->ports[pod_template->ports_count++] = (struct model_pod_template_port){
-                .name = name,
-                .protocol = (enum model_protocol)model_decode_choice(
-                    decoder, item, "protocol", model_protocol_names, MODEL_PROTOCOL_TCP),
-                .port =
-                    (uint16_t)model_decode_integer(decoder, item, "containerPort", 0, 1, 65535)};
-        }
-    }
+    KUBE_FOREACH (container, spec->containers)
+        KUBE_FOREACH (port, container->ports)
+            if (port->name[0] != '\0')
+                pod_template->ports[pod_template->ports_count++] = (struct model_pod_template_port){
+                    derive_text(decoder, port->name), derive_protocol(port->protocol),
+                    (uint16_t)port->container_port};
 }
 
 int model_pod_template_decode(struct bytes canonical, const struct model_pod_origin *origin,
                               struct model_pod_template *ret_template, struct error *error)
 {
-    struct model_decoder decoder;
-    json_t *root, *template;
-    enum model_kind kind;
-    if (model_decode_begin(canonical, &decoder, &root, &kind, &template, error) != 0)
-        return -1;
-    const json_t *spec = json_object_get(template, "spec");
-    json_t *labels = json_object_get(json_object_get(template, "metadata"), "labels");
+    /* The labels are added to the document, by the same code as for the pods themselves. */
+    model_json_prepare();
+    json_auto_t *root = slice_parse_hollow(canonical, true);
+    const struct model_kind_info *info =
+        model_kind_find_api(field_text(root, "apiVersion"), field_text(root, "kind"));
+    if (info == NULL || info->pod_keys == NULL)
+        return error_set(error, ERROR_CORRUPT, "the stored object has no pod template");
+    json_t *tree = root;
+    for (const char *const *key = info->pod_keys; *key != NULL; key++)
+        tree = json_object_get(tree, *key);
+    json_t *labels = field_at(tree, "metadata.labels");
     if (json_is_object(labels))
-        model_pod_add_labels(model_kind_info(kind), root, origin, labels);
+        model_pod_add_labels(info, root, origin, labels);
+    KUBE_LOCAL_TREE(pod_template_spec, template, tree);
+    const struct kube_pod_spec *spec = template->spec;
+    const bool is_indexed =
+        info->has_indexed_hostnames != NULL && info->has_indexed_hostnames(root);
+    struct derivation decoder = {.invalid_field =
+                                     spec->is_set ? template->metadata->invalid_field : "spec"};
     struct model_pod_template pod_template = {
-        .labels = model_decode_pairs(&decoder, model_decode_object(&decoder, template, "metadata"),
-                                     "labels"),
-        .name_label = model_kind_info(kind)->name_label,
-        .index_label = model_kind_info(kind)->index_label,
-        .hostname = model_decode_text(&decoder, spec, "hostname"),
-        .host_prefix = "",
-        .subdomain = model_decode_text(&decoder, spec, "subdomain"),
+        .labels = derive_pairs(&decoder, template->metadata->labels),
+        .name_label = info->name_label,
+        .index_label = info->index_label,
+        .hostname = derive_text(&decoder, spec->hostname),
+        .host_prefix = is_indexed ? derive_text(&decoder, field_text(root, "metadata.name")) : "",
+        /* A StatefulSet's pods get DNS names under its Service. */
+        .subdomain = derive_text(&decoder, spec->subdomain[0] != '\0'
+                                               ? spec->subdomain
+                                               : field_text(root, "spec.serviceName")),
     };
-    /* A StatefulSet's pods get DNS names under its Service. */
-    if (pod_template.subdomain[0] == '\0')
-        pod_template.subdomain =
-            model_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");
-    const struct model_kind_info *info = model_kind_info(kind);
-    if (info->has_indexed_hostnames != NULL && info->has_indexed_hostnames(root))
-        pod_template.host_prefix =
-            model_decode_text(&decoder, json_object_get(root, "metadata"), "name");
     decode_named_ports(&decoder, spec, &pod_template);
-    json_decref(root);
-    if (model_decode_end(&decoder, error) != 0)
+    if (derive_end(&decoder, &pod_template.memory, error) < 0)
         return -1;
-    pod_template.memory = decoder.arena.chunks;
     *ret_template = pod_template;
     return 0;
 }

@@ -7,9 +7,9 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
+#include "model/kube/kubernetes.h"
 #include "model/object/acme.h"
 #include "model/units/timestamp.h"
-#include "model/kube/kubernetes.h"
 
 #define TLS_ACME       "kubernetes.io/tls-acme"
 #define CERT_MANAGER   "cert-manager.io/"
@@ -43,8 +43,7 @@ struct model_acme_request model_acme_request_of(const struct model_pairs *annota
     };
     if (request.issuer == NULL)
         request.issuer = model_pairs_get(annotations, ISSUER);
-    if (request.issuer == NULL &&
-        strcmp(model_pairs_text(annotations, TLS_ACME), "true") == 0)
+    if (request.issuer == NULL && strcmp(model_pairs_text(annotations, TLS_ACME), "true") == 0)
         request.issuer = "";
     return request;
 }
@@ -82,7 +81,7 @@ void model_check_acme_annotations(struct model_checker *checker, const json_t *i
     JSON_OBJECT_FOREACH (key, value, annotations)
         check_annotation(checker, key, json_text(value), MODEL_PATH_MAP_KEY(path, key));
     KUBE_LOCAL_TREE(object_meta, metadata, json_object_get(ingress, "metadata"));
-if (model_acme_request_of(&metadata->annotations).issuer != NULL && !names_secret(ingress))
+    if (model_acme_request_of(&metadata->annotations).issuer != NULL && !names_secret(ingress))
         model_check_warn(checker, path,
                          "no certificate is ordered, because spec.tls has no secretName");
 }

@@ -191,8 +191,8 @@ static void check_annotations(struct model_checker *checker, const json_t *objec
             check_annotation(checker, key + sizeof(prefix) - 1, json_text(value),
                              MODEL_PATH_MAP_KEY(at, key));
     }
-    model_check_access(json_object_get(object, "metadata"), report_access,
-                       &(struct access_check){checker, at});
+    KUBE_LOCAL_TREE(object_meta, typed, json_object_get(object, "metadata"));
+    model_check_access(typed, report_access, &(struct access_check){checker, at});
     if (has_access &&
         strcmp(json_text(json_object_get(pairs, MODEL_INGRESS_ANNOTATION "canary")), "true") == 0)
         model_check_warn(

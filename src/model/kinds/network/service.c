@@ -178,7 +178,8 @@ static void check_source_ranges(struct model_checker *checker, const json_t *obj
         MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "annotations"),
                            MODEL_ANNOTATION_SOURCE_RANGES);
     const struct model_path *at = is_field ? field : annotation;
-    json_auto_t *ranges = model_service_source_ranges(object);
+    KUBE_LOCAL_TREE(service, service, object);
+    json_auto_t *ranges = model_service_source_ranges(service);
     const size_t count = json_array_size(ranges);
     size_t ipv6_count = 0;
     if (!is(json_object_get(object, "spec"), "type", "LoadBalancer") &&

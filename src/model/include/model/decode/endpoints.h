@@ -27,14 +27,13 @@ struct model_endpoint_port {
 
 /* A set of addresses that all serve the same ports. */
 struct model_endpoint_group {
-    const struct model_endpoint_port *ports;
+    struct model_endpoint_port *ports;
     size_t ports_count;
     struct model_endpoint *endpoints;
     size_t endpoints_count;
 };
 
 struct model_endpoints {
-    const char *namespace_name;
     const char *service; /* "" if they belong to no Service. */
     struct model_endpoint_group *groups;
     size_t groups_count;

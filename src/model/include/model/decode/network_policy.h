@@ -39,21 +39,19 @@ struct model_policy_rule {
     /* The rule lists no peers, and so matches all. A rule with only IPv6 blocks also has no
      * `peers`, but this is false. */
     bool all_peers;
-    const struct model_policy_peer *peers;
+    struct model_policy_peer *peers;
     size_t peers_count;
-    const struct model_policy_port *ports; /* Empty means all ports and protocols. */
+    struct model_policy_port *ports; /* Empty means all ports and protocols. */
     size_t ports_count;
 };
 
 enum model_policy_direction { MODEL_POLICY_INGRESS, MODEL_POLICY_EGRESS, MODEL_POLICY_DIRECTIONS };
 
 struct model_network_policy {
-    const char *namespace_name;
-    const char *name;
     const struct kube_label_selector *pods;
     struct model_policy_side {
         bool enabled; /* The direction is listed in policyTypes. */
-        const struct model_policy_rule *rules;
+        struct model_policy_rule *rules;
         size_t rules_count;
     } sides[MODEL_POLICY_DIRECTIONS];
     void *memory;

@@ -38,13 +38,6 @@
 /* Returns true if these are the namespace and name of the API's Service. */
 bool model_service_is_api(const char *namespace_name, const char *name);
 
-enum model_service_type {
-    MODEL_SERVICE_CLUSTER_IP = 0,
-    MODEL_SERVICE_NODE_PORT,
-    MODEL_SERVICE_LOAD_BALANCER,
-    MODEL_SERVICE_EXTERNAL_NAME,
-};
-
 struct model_service_port {
     const char *name; /* May be "" only if this is the Service's only port. */
     enum model_protocol protocol;
@@ -58,7 +51,7 @@ struct model_service_port {
 struct model_service {
     const char *namespace_name;
     const char *name;
-    enum model_service_type type;
+    enum kube_service_type type;
     bool headless;             /* clusterIP: None */
     uint32_t cluster_ip;       /* Host byte order; 0 if there is none. */
     const char *external_name; /* "" unless the type is ExternalName. */
@@ -99,14 +92,14 @@ struct model_address_request {
     uint32_t ip;       /* Its first IPv4 address in host byte order; 0 if it has none. */
     bool has_others;   /* It or another such field has further addresses. */
 };
-/* Reads the annotations of MetalLB and kube-vip, and then loadBalancerIP. Accepts NULL. */
-struct model_address_request model_service_address_request(const json_t *service);
+/* Reads the annotations of MetalLB and kube-vip, and then loadBalancerIP. */
+struct model_address_request model_service_address_request(const struct kube_service *service);
 
 /* Returns true if a Service has MODEL_ANNOTATION_ALL_PORTS set to "true". */
 bool model_service_wants_all_ports(const json_t *service);
 /* Returns a new array of the trimmed strings in a Service's loadBalancerSourceRanges, or else in
  * its MODEL_ANNOTATION_SOURCE_RANGES. Stops after the first one beyond MODEL_SOURCE_RANGES_MAX. */
-json_t *model_service_source_ranges(const json_t *service);
+json_t *model_service_source_ranges(const struct kube_service *service);
 /* `canonical` is one canonical Service. */
 int model_service_decode(struct bytes canonical, struct model_service *ret_service,
                          struct error *error);

@@ -9,8 +9,6 @@
 #define MODEL_ACME_LETS_ENCRYPT         "https://acme-v02.api.letsencrypt.org/directory"
 #define MODEL_ACME_LETS_ENCRYPT_STAGING "https://acme-staging-v02.api.letsencrypt.org/directory"
 
-
-
 /* The namespace of the Secrets that ACMEIssuers name (docs/adr/0229). */
 #define MODEL_ACME_SECRETS_NAMESPACE "kube-system"
 
