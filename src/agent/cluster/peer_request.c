@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "model/kube/kubernetes.h"
+#include "model/encoding/json_field.h"
 #include "peer_bridge.h"
 
 /* Maximum size of an error response. */
@@ -38,8 +38,7 @@ static int fail_with_response(struct http_exchange *exchange, struct error *erro
     json_auto_t *json = http_read_all(exchange, ERROR_BYTES_MAX, &body, &ignored) == 0
                             ? json_loadb(buf_text(&body), body.size_bytes, 0, NULL)
                             : NULL;
-    KUBE_LOCAL_TREE(status, status, json);
-    const char *message = status->message;
+    const char *message = field_text(json, "message");
     (void)error_set(error, ERROR_NOT_FOUND, "%s",
                     message[0] != '\0' ? message : "not found on the peer node");
     http_end(exchange);

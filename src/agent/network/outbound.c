@@ -9,6 +9,7 @@
 #include "addresses/subnet.h"
 #include "agent_internal.h"
 #include "base/address_scope.h"
+#include "model/kind.h"
 #include "model/kube/shoal.h"
 #include "network/podnet.h"
 #include "service/tenant_request.h"

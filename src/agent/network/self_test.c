@@ -83,6 +83,22 @@ struct peer_findings {
     struct affected unreachable, without_path, exposed;
 };
 
+static void add_affected(struct affected *affected, const struct core_member *member,
+                         const struct podnet_paths *paths)
+{
+    if (affected->count++ == 0)
+        *affected = (struct affected){member->record->name, *paths, 1};
+}
+
+/* Returns true if the member cannot respond to probes, and reports that itself. */
+static bool explains_its_silence(const struct core_member *member)
+{
+    for (size_t i = 0; i < member->problems_count; i++)
+        if (bytes_equal_string(member->problems[i].reason, REASON_FORWARDING))
+            return true;
+    return bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
+}
+
 static struct peer_findings examine_peers(const struct agent *agent)
 {
     struct peer_findings findings = {0};
@@ -100,22 +116,6 @@ static struct peer_findings examine_peers(const struct agent *agent)
             add_affected(&findings.exposed, member, &paths);
     }
     return findings;
-}
-
-static void add_affected(struct affected *affected, const struct core_member *member,
-                         const struct podnet_paths *paths)
-{
-    if (affected->count++ == 0)
-        *affected = (struct affected){member->record->name, *paths, 1};
-}
-
-/* Returns true if the member cannot respond to probes, and reports that itself. */
-static bool explains_its_silence(const struct core_member *member)
-{
-    for (size_t i = 0; i < member->problems_count; i++)
-        if (bytes_equal_string(member->problems[i].reason, REASON_FORWARDING))
-            return true;
-    return bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
 }
 
 /* Returns `prefix`, the affected peers and `suffix`, or NULL if there are none. */
