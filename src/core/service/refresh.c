@@ -172,6 +172,11 @@ static void add_key(struct services *services, const char *key)
     services->keys[services->keys_count++] = mem_strdup(key);
 }
 
+static void add_workload(void *context, const uint8_t workload_uid[static 16])
+{
+    mark_workload(context, workload_uid);
+}
+
 struct everyone {
     struct services *services;
     const struct store *store;
@@ -181,8 +186,7 @@ static bool add_node(void *context, uint64_t node, uint64_t generation)
 {
     struct everyone *everyone = context;
     (void)generation;
-    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, everyone->store, node)
-        mark_workload(everyone->services, assignment->slot.workload_uid);
+    store_each_workload_of_node(everyone->store, node, add_workload, everyone->services);
     return true;
 }
 

@@ -25,6 +25,7 @@ typedef void acme_challenge_visit(void *context, const char *host, const char *t
                                   const char *key_authorization);
 
 struct store_object;
+
 /* Formats the key of the Secret's ACMEOrder, whose coordinator acts for the Secret. Returns
  * `text`. */
 const char *acme_order_key(const char *namespace_name, const char *secret,
