@@ -1059,6 +1059,40 @@ START_TEST(one_node_writes_and_another_takes_over)
 }
 END_TEST
 
+static const struct {
+    enum model_gateway_kind kind;
+    const char *spec, *field;
+} invalid_fields[] = {
+    {MODEL_HTTP_ROUTE, "[]", "spec"},
+    {MODEL_HTTP_ROUTE, "{\"rules\":[{\"filters\":[1]}]}", "filters"},
+    {MODEL_HTTP_ROUTE, "{\"rules\":[{\"matches\":[{\"method\":{}}]}]}", "method"},
+    {MODEL_GRPC_ROUTE, "{\"rules\":[{\"matches\":[{\"method\":\"GET\"}]}]}", "method"},
+    {MODEL_HTTP_ROUTE, "{\"rules\":[{\"backendRefs\":[{\"port\":65536}]}]}", "port"},
+    {MODEL_HTTP_ROUTE, "{\"rules\":[{\"backendRefs\":[{\"weight\":-1}]}]}", "weight"},
+    {MODEL_HTTP_ROUTE,
+     "{\"rules\":[{\"filters\":[{\"type\":\"RequestMirror\",\"requestMirror\":{\"fraction\":{"
+     "\"denominator\":0}}}]}]}",
+     "denominator"},
+    {MODEL_GATEWAY, "{\"listeners\":[{\"allowedRoutes\":{\"namespaces\":{\"from\":\"Any\"}}}]}",
+     "from"},
+    {MODEL_GATEWAY,
+     "{\"listeners\":[{\"allowedRoutes\":{\"namespaces\":{\"from\":\"Selector\"}}}]}", "selector"},
+    {MODEL_REFERENCE_GRANT, "{\"to\":[{\"name\":1}]}", "name"},
+    {MODEL_REFERENCE_GRANT, "{\"to\":[{},{},{},{},{},{},{},{},{},{},{},{},{},{},{},{},{}]}", "to"},
+};
+
+START_TEST(an_invalid_field_is_named)
+{
+    struct model_gateway_object object;
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body, "{\"spec\":%s}", invalid_fields[_i].spec);
+    model_gateway_decode(invalid_fields[_i].kind, "shop", bytes_of_buf(&body), &object);
+    ck_assert_pstr_eq(object.problem.subject, invalid_fields[_i].field);
+    ck_assert_uint_eq(object.rules_count + object.to_count, 0);
+    model_gateway_fini(&object);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/gateway");
@@ -1087,6 +1121,7 @@ int main(void)
     tcase_add_test(tcase, the_oldest_gateway_or_service_gets_an_address);
     tcase_add_test(tcase, a_gateway_reports_each_listener);
     tcase_add_test(tcase, other_controllers_are_left_alone);
+    tcase_add_loop_test(tcase, an_invalid_field_is_named, 0, COUNT(invalid_fields));
     tcase_set_timeout(nodes, 60);
     tcase_add_test(nodes, one_node_writes_and_another_takes_over);
     tcase_add_checked_fixture(random, setup, teardown);
