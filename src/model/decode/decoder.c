@@ -96,26 +96,6 @@ json_t *model_decode_item(struct model_decoder *decoder, const json_t *list, siz
     return item;
 }
 
-const char *const *model_decode_strings(struct model_decoder *decoder, const json_t *object,
-                                        const char *key, size_t *ret_count)
-{
-    const json_t *list = model_decode_list(decoder, object, key);
-    size_t count = json_array_size(list);
-    *ret_count = count;
-    if (count == 0)
-        return NULL;
-    const char **strings = MODEL_ARENA_ARRAY(&decoder->arena, const char *, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = json_array_get(list, i);
-        if (!json_is_string(item))
-            model_decode_fail(decoder, key);
-        strings[i] = json_is_string(item) ? model_arena_text(&decoder->arena, json_text(item),
-                                                             json_string_length(item))
-                                          : "";
-    }
-    return strings;
-}
-
 static int compare_pairs(const void *a, const void *b)
 {
     return strcmp(((const struct model_pair *)a)->key, ((const struct model_pair *)b)->key);

@@ -33,9 +33,6 @@ json_t *model_decode_list(struct model_decoder *decoder, const json_t *object, c
 json_t *model_decode_object(struct model_decoder *decoder, const json_t *object, const char *key);
 /* Returns a list item, and records an error if it is not an object. */
 json_t *model_decode_item(struct model_decoder *decoder, const json_t *list, size_t index);
-/* Decodes a list of strings into an array of `*ret_count` items. */
-const char *const *model_decode_strings(struct model_decoder *decoder, const json_t *object,
-                                        const char *key, size_t *ret_count);
 /* Decodes a map of strings. */
 struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_t *object,
                                       const char *key);
