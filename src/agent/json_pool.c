@@ -10,12 +10,16 @@
 #define BASE_BYTES    24
 #define STEP_BYTES    16
 #define CLASSES_COUNT 16
-#define BLOCKS_MAX    256
+/* Every class may keep this many blocks, and more while the pool is smaller than BYTES_MAX, which
+ * holds two trees of the largest list. */
+#define BLOCKS_MIN 256
+#define BYTES_MAX  ((size_t)4 << 20)
 
 static struct size_class {
     size_t count;
-    void *blocks[BLOCKS_MAX];
+    void **first; /* A block begins with the address of the next. */
 } classes[CLASSES_COUNT];
+static size_t kept_bytes;
 static _Thread_local bool has_pool;
 
 static void *allocate(size_t size_bytes)
@@ -24,18 +28,27 @@ static void *allocate(size_t size_bytes)
     if (!has_pool || index >= CLASSES_COUNT)
         return malloc(size_bytes);
     struct size_class *class = &classes[index];
-    return class->count > 0 ? class->blocks[--class->count]
-                            : malloc(BASE_BYTES + index * STEP_BYTES);
+    void **block = class->first;
+    if (block == NULL)
+        return malloc(BASE_BYTES + index * STEP_BYTES);
+    class->first = *block;
+    class->count--;
+    kept_bytes -= BASE_BYTES + index * STEP_BYTES;
+    return block;
 }
 
 static void release(void *block)
 {
     size_t size_bytes = has_pool ? malloc_usable_size(block) : 0;
     size_t index = size_bytes < BASE_BYTES ? CLASSES_COUNT : (size_bytes - BASE_BYTES) / STEP_BYTES;
-    if (index < CLASSES_COUNT && classes[index].count < BLOCKS_MAX)
-        classes[index].blocks[classes[index].count++] = block;
-    else
+    if (index >= CLASSES_COUNT || (classes[index].count >= BLOCKS_MIN && kept_bytes >= BYTES_MAX)) {
         free(block);
+        return;
+    }
+    *(void **)block = classes[index].first;
+    classes[index].first = block;
+    classes[index].count++;
+    kept_bytes += BASE_BYTES + index * STEP_BYTES;
 }
 
 void json_pool_install(void)
@@ -49,6 +62,6 @@ size_t json_pool_drain(void)
     size_t count = 0;
     for (size_t i = 0; i < CLASSES_COUNT; i++)
         for (; classes[i].count > 0; count++)
-            free(classes[i].blocks[--classes[i].count]);
+            free(allocate(BASE_BYTES + i * STEP_BYTES));
     return count;
 }

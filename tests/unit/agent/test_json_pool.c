@@ -33,7 +33,7 @@ END_TEST
 
 static void *release_many(void *unused)
 {
-    for (int i = 0; i < 10000; i++)
+    for (int i = 0; i < 200000; i++)
         release(malloc(40));
     return unused;
 }
@@ -46,7 +46,7 @@ START_TEST(only_its_own_thread_keeps_a_bounded_number_of_blocks)
     ck_assert_uint_eq(json_pool_drain(), 0);
     (void)release_many(NULL);
     size_t count = json_pool_drain();
-    ck_assert(count > 0 && count < 1000);
+    ck_assert(count > 0 && count * 40 < 5 << 20);
 }
 END_TEST
 
