@@ -1,8 +1,7 @@
 /* Finds where JSON strings and values end, without parsing or allocating. Everything that reads
  * JSON in place is built on these functions. They are safe on any input and do not validate it.
  *
- * Strings make up most of a document and are crossed with memchr(3). The functions are inline
- * because callers invoke them once per member. */
+ * Strings make up most of a document and are crossed with memchr(3). */
 #ifndef SHOAL_BASE_JSON_SKIP_H
 #define SHOAL_BASE_JSON_SKIP_H
 
@@ -27,23 +26,7 @@ static inline size_t json_skip_string(struct bytes text, size_t at)
 
 /* Returns the offset of the comma or closing bracket that follows the value at `at`, or the size of
  * `text` if there is none. */
-static inline size_t json_skip_value(struct bytes text, size_t at)
-{
-    size_t depth = 0;
-    while (at < text.size_bytes) {
-        const uint8_t c = text.data[at];
-        if (c == '"') {
-            at = json_skip_string(text, at);
-            continue;
-        }
-        const bool closes = c == '}' || c == ']';
-        if (depth == 0 && (closes || c == ','))
-            break;
-        depth = depth + (c == '{' || c == '[') - closes;
-        at++;
-    }
-    return at;
-}
+size_t json_skip_value(struct bytes text, size_t at);
 
 struct json_limits {
     size_t values_max, depth_max;
