@@ -5,7 +5,6 @@
 #include "model/decode/service.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/object/harm.h"
@@ -163,7 +162,7 @@ json_t *body_json(struct api_request *request, struct error *error)
     const struct bytes body = {request->body.data, request->body.size_bytes};
     json_t *json = NULL;
     if (!model_is_protobuf(body))
-        return model_parse_lenient(body, MODEL_REQUEST_VALUES_MAX, reset_duplicates(request),
+        return model_parse_lenient(body, MODEL_REQUEST_VALUES_MAX, 0, reset_duplicates(request),
                                    error);
     return model_protobuf_read(body, &json, error) == 0 ? json : NULL;
 }
@@ -182,13 +181,18 @@ static json_t *parse_document(struct api_request *request)
     }
     limits.nodes_max = MODEL_REQUEST_VALUES_MAX;
     const struct bytes text = {(const uint8_t *)buf_text(&request->body), body.size_bytes};
-    json_t *duplicates = reset_duplicates(request);
-    json = model_compact_parse(text, limits.nodes_max, limits.keys_max);
-    if (json != NULL && json_object_get(json, "items") == NULL) /* A List is unpacked below. */
+    json = model_parse_lenient(text, limits.nodes_max, limits.keys_max, reset_duplicates(request),
+                               &error);
+    if (json_is_object(json))
         return json;
-    json_decref(json);
-    json = NULL;
-    if (model_documents_parse_lenient(text, &limits, duplicates, &documents, &error) < 0) {
+    if (json != NULL) {
+        json_decref(json);
+        respond_failure(request, 400, "BadRequest", NULL, "expected one object in the body");
+        return NULL;
+    }
+    if (error.code == ERROR_LIMIT ||
+        model_documents_parse_lenient(text, &limits, reset_duplicates(request), &documents,
+                                      &error) < 0) {
         respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
         return NULL;
     }

@@ -4,11 +4,12 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json_skip.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
-#include "model/encoding/yaml_reader.h"
 
 static const char *const samples[] = {
     "{\"a\":[1,-20,0,true,false,null,{},[],\"\"],\"b\":{\"c\":\"d\"},\"e\":7}",
@@ -44,8 +45,11 @@ static void expect_same_text(const json_t *json)
 static void expect_same(const char *text, size_t size_bytes)
 {
     char *exact = memcpy(mem_alloc(1, size_bytes), text, size_bytes);
-    json_t *ours = model_stored_parse(exact, size_bytes),
-           *theirs = json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
+    json_t *ours = model_stored_parse(exact, size_bytes);
+    /* A NUL byte is never valid, but jansson overlooks one after a number. */
+    json_t *theirs = memchr(text, 0, size_bytes) != NULL
+                         ? NULL
+                         : json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
     if (ours != theirs && !json_equal(ours, theirs))
         ck_abort_msg("parsed differently: %.*s", (int)size_bytes, text);
     if (theirs != NULL)
@@ -73,23 +77,26 @@ START_TEST(any_input_parses_as_in_jansson)
 }
 END_TEST
 
-/* Whatever `model_compact_parse` accepts, the YAML parser must read in the same way. */
+/* Whatever `model_parse_lenient` accepts, the YAML parser must read in the same way. */
 static void expect_same_request(const char *text, size_t size_bytes,
                                 const struct model_limits *limits)
 {
     struct model_documents documents;
     struct error error = ERROR_INIT;
-    json_auto_t *ours = model_compact_parse((struct bytes){(const uint8_t *)text, size_bytes},
-                                            limits->nodes_max, limits->keys_max);
-    if (ours == NULL)
+    json_auto_t *found = json_array(), *wanted = json_array();
+    const struct bytes body = {(const uint8_t *)text, size_bytes};
+    json_auto_t *ours =
+        model_parse_lenient(body, limits->nodes_max, limits->keys_max, found, &error);
+    /* Unlike JSON, YAML needs a key and its colon on one line. */
+    if (!json_is_object(ours) || memmem(text, size_bytes, "\"\n:", 3) != NULL)
         return;
-    if (model_documents_parse(text, size_bytes, limits, &documents, &error) < 0 ||
-        !json_equal(ours, documents.items[0].json))
+    if (model_documents_parse_lenient(body, limits, wanted, &documents, &error) < 0 ||
+        !json_equal(found, wanted) || !json_equal(ours, documents.items[0].json))
         ck_abort_msg("parsed differently: %.*s: %s", (int)size_bytes, text, error.message);
     model_documents_fini(&documents);
 }
 
-START_TEST(a_compact_request_parses_as_in_yaml)
+START_TEST(a_request_parses_as_in_yaml)
 {
     static const char bytes[] = "\"\\{}[],:-0019nu<#&*! \n\x7f\xc2\x85";
     struct model_limits limits = MODEL_LIMITS_DEFAULT;
@@ -104,12 +111,59 @@ START_TEST(a_compact_request_parses_as_in_yaml)
         limits.keys_max = (uint32_t)prng_between(&prng, 1, 30);
         expect_same_request(text, size_bytes, &limits);
     }
-    json_auto_t *encoded = model_compact_parse(bytes_of_string("{\"a\":1}\n"), 3, 1);
-    ck_assert_ptr_nonnull(encoded);
 }
 END_TEST
 
-START_TEST(deep_nesting_is_left_to_jansson)
+START_TEST(a_request_has_limits_and_may_repeat_keys)
+{
+    const struct bytes text =
+        bytes_of_string(" {\"a\\n\":\t[1.0, {\"\\u0062\": 1, \"b\": \"\\t\"}]}\r\n");
+    struct error error = ERROR_INIT;
+    json_auto_t *duplicates = json_array(), *paths = json_pack("[s]", "a\n[1].b");
+    json_auto_t *json = model_parse_lenient(text, 9, 2, duplicates, &error);
+    json_auto_t *wanted = json_pack("{s:[i, {s:s}]}", "a\n", 1, "b", "\t");
+    ck_assert(json_equal(json, wanted) && json_equal(duplicates, paths));
+    ck_assert(model_parse_lenient(text, 8, 2, NULL, &error) == NULL && error.code == ERROR_LIMIT);
+    ck_assert(model_parse_lenient(text, 9, 1, NULL, &error) == NULL && error.code == ERROR_LIMIT);
+    ck_assert(model_parse_lenient(text, 5, 0, NULL, &error) == NULL && error.code == ERROR_LIMIT);
+    ck_assert_ptr_null(model_parse_lenient(bytes_of_string("{a: 1}"), 9, 2, NULL, &error));
+    ck_assert_int_eq(error.code, ERROR_INVALID);
+}
+END_TEST
+
+START_TEST(a_copy_shares_no_list_or_map)
+{
+    json_auto_t *json = json_pack("[s, {s:[i]}]", "a", "b", 1), *before = json_deep_copy(json);
+    json_auto_t *copy = model_json_copy(json);
+    ck_assert(json_equal(copy, json));
+    ck_assert_int_eq(json_array_clear(json_object_get(json_array_get(copy, 1), "b")), 0);
+    ck_assert(json_equal(json, before));
+}
+END_TEST
+
+/* Quotes, escapes and brackets fall on every position of the blocks that are skipped at once. */
+START_TEST(a_list_of_any_strings_is_skipped)
+{
+    struct prng prng;
+    prng_seed(&prng, 1);
+    for (int round = 0; round < 5000; round++) {
+        json_auto_t *list = json_array();
+        buf_auto_t text = BUF_INIT;
+        for (int i = 0; i < 8; i++) {
+            char item[] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
+            item[prng_below(&prng, 40)] = "\"\\[]{},|"[prng_below(&prng, 8)];
+            (void)json_array_append_new(list, json_stringn(item, prng_below(&prng, 40)));
+        }
+        model_json_write(list, &text);
+        const size_t size_bytes = text.size_bytes;
+        buf_append_text(&text, ",\"aaaaaaaaaaaaaaaaaaaa\"]");
+        if (json_skip_value(bytes_of_buf(&text), 0) != size_bytes)
+            ck_abort_msg("%s", buf_text(&text));
+    }
+}
+END_TEST
+
+START_TEST(deep_nesting_is_limited_as_in_jansson)
 {
     static const size_t depths[] = {63, 64, 65, 100000};
     size_t depth = depths[_i], size_bytes = 2 * depth + 6;
@@ -158,9 +212,12 @@ int main(void)
     TCase *tcase = tcase_create("fast_parser");
     tcase_add_loop_test(tcase, any_input_parses_as_in_jansson, 0,
                         sizeof(samples) / sizeof(samples[0]));
-    tcase_add_loop_test(tcase, a_compact_request_parses_as_in_yaml, 0,
+    tcase_add_loop_test(tcase, a_request_parses_as_in_yaml, 0,
                         sizeof(samples) / sizeof(samples[0]));
-    tcase_add_loop_test(tcase, deep_nesting_is_left_to_jansson, 0, 4);
+    tcase_add_loop_test(tcase, deep_nesting_is_limited_as_in_jansson, 0, 4);
+    tcase_add_test(tcase, a_request_has_limits_and_may_repeat_keys);
+    tcase_add_test(tcase, a_copy_shares_no_list_or_map);
+    tcase_add_test(tcase, a_list_of_any_strings_is_skipped);
     tcase_add_test(tcase, strings_of_any_length_are_written_as_in_jansson);
     tcase_add_test(tcase, an_outline_lacks_only_the_longest_lists);
     suite_add_tcase(suite, tcase);

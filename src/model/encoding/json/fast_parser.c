@@ -1,30 +1,58 @@
-/* A fast parser for compact JSON. It falls back to jansson for any input that it does not
- * recognize. */
+/* Builds trees from JSON (RFC 8259), for stored objects and for requests. Each `take_` function
+ * consumes what it names, or returns false or NULL. */
 #include "model/encoding/json_parser.h"
 
 #include <stdint.h>
 #include <string.h>
 
-#include "base/buf.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/json_text.h"
+#include "base/memory_auto.h"
+#include "base/utf8.h"
+#include "encoding/yaml/scalar.h"
 #include "json.h"
+#include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
 
 /* Maximum digits of an integer, so that it always fits in json_int_t. */
-#define DIGITS_MAX 18
+#define DIGITS_MAX          18
+#define KEY_SHOWN_BYTES_MAX 320
 
 struct parser {
+    size_t values_max, depth_max;
+    size_t keys_max; /* If not 0, limits and numbers follow the rules of the YAML parser. */
+    bool is_outline, allows_duplicates;
+    json_t *duplicates; /* Optional. Receives their paths. */
+
     const char *at, *end;
+    size_t values_count, depth;
     struct buf unescaped;
-    bool is_outline;
-    size_t nodes_left, keys_max; /* A key counts as a node, as in YAML. */
+    struct error *error;
+    bool is_over_limit;
 };
 
 static bool take(struct parser *parser, char c)
 {
     bool found = parser->at < parser->end && *parser->at == c;
+    parser->at += found;
+    return found;
+}
+
+/* Skips white space, and returns the next character, or NUL at the end. */
+static char peek(struct parser *parser)
+{
+    for (; parser->at < parser->end; parser->at++) {
+        const char c = *parser->at;
+        if (c > ' ' || (c != ' ' && c != '\n' && c != '\t' && c != '\r'))
+            return c;
+    }
+    return '\0';
+}
+
+static bool take_token(struct parser *parser, char c)
+{
+    const bool found = peek(parser) == c;
     parser->at += found;
     return found;
 }
@@ -38,85 +66,154 @@ static bool take_word(struct parser *parser, const char *word)
     return found;
 }
 
-/* Consumes characters up to the next quote, backslash or control character. */
-static struct bytes take_plain(struct parser *parser, bool *is_ascii)
+static bool exceed(struct parser *parser, const char *verb, size_t limit, const char *unit)
+{
+    parser->is_over_limit = true;
+    (void)error_set(parser->error, ERROR_LIMIT, "the document %s more than %zu %s", verb, limit,
+                    unit);
+    return false;
+}
+
+/* ---- Scalars */
+
+/* Consumes valid UTF-8 up to the next quote, backslash or control character. */
+static struct bytes take_plain(struct parser *parser)
 {
     const uint8_t *begin = (const uint8_t *)parser->at, *at = begin;
     const uint8_t *end = (const uint8_t *)parser->end;
     uint8_t bits = 0;
     while (at < end && *at != '"' && *at != '\\' && *at >= ' ')
         bits |= *at++;
-    *is_ascii = *is_ascii && bits < 0x80;
-    parser->at = (const char *)at;
-    return (struct bytes){begin, (size_t)(at - begin)};
+    struct bytes text = {begin, (size_t)(at - begin)};
+    if (bits >= 0x80)
+        text.size_bytes = utf8_valid_bytes(text);
+    parser->at += text.size_bytes;
+    return text;
 }
 
-/* Consumes an escape after its backslash. Supports \u only for control characters, the only case in
- * which jansson writes it. */
+/* Returns the value of a \u escape, or 0, which no string may contain. */
+static uint32_t take_code_unit(struct parser *parser)
+{
+    uint32_t unit = 0;
+    if (!take_word(parser, "\\u") || parser->end - parser->at < 4)
+        return 0;
+    for (int i = 0; i < 4; i++) {
+        const int digit = hex_digit_value(*parser->at++);
+        if (digit < 0)
+            return 0;
+        unit = unit * 16 + (uint32_t)digit;
+    }
+    return unit;
+}
+
 static bool take_escape(struct parser *parser)
 {
     static const char names[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
-    static const char digits[] = "0123456789ABCDEF";
-    if (!take_word(parser, "u00")) {
-        const char *name =
-            parser->at < parser->end ? memchr(names, *parser->at++, strlen(names)) : NULL;
-        if (name != NULL)
-            buf_append_byte(&parser->unescaped, (uint8_t)meanings[name - names]);
-        return name != NULL;
-    }
-    int high = take(parser, '0') ? 0 : take(parser, '1') ? 16 : -1;
-    const char *low =
-        parser->at < parser->end ? memchr(digits, *parser->at++, strlen(digits)) : NULL;
-    if (high < 0 || low == NULL || high + (low - digits) == 0)
+    if (parser->end - parser->at < 2 || *parser->at != '\\')
         return false;
-    buf_append_byte(&parser->unescaped, (uint8_t)(high + (low - digits)));
-    return true;
-}
-
-/* Parses a string after its opening quote. */
-static json_t *take_string(struct parser *parser)
-{
-    bool is_ascii = true;
-    struct bytes text = take_plain(parser, &is_ascii);
-    if (!take(parser, '"')) {
-        buf_clear(&parser->unescaped);
-        buf_append(&parser->unescaped, text.data, text.size_bytes);
-        do {
-            if (!take(parser, '\\') || !take_escape(parser))
-                return NULL;
-            text = take_plain(parser, &is_ascii);
-            buf_append(&parser->unescaped, text.data, text.size_bytes);
-        } while (!take(parser, '"'));
-        if (parser->unescaped.overflowed)
-            return NULL;
-        text = (struct bytes){parser->unescaped.data, parser->unescaped.size_bytes};
+    const char *name = memchr(names, parser->at[1], strlen(names));
+    if (name != NULL) {
+        parser->at += 2;
+        buf_append_byte(&parser->unescaped, (uint8_t)meanings[name - names]);
+        return true;
     }
-    return is_ascii ? json_stringn_nocheck((const char *)text.data, text.size_bytes)
-                    : json_stringn((const char *)text.data, text.size_bytes);
+    uint32_t code_point = take_code_unit(parser);
+    if (code_point >= 0xd800 && code_point < 0xe000) {
+        const uint32_t low = take_code_unit(parser);
+        if (code_point >= 0xdc00 || low < 0xdc00 || low >= 0xe000)
+            return false;
+        code_point = 0x10000 + ((code_point - 0xd800) << 10) + (low - 0xdc00);
+    }
+    utf8_append(&parser->unescaped, code_point);
+    return code_point != 0;
 }
 
-static json_t *take_integer(struct parser *parser)
+/* Consumes a string after its opening quote. The result is valid until the next call. */
+static bool take_text(struct parser *parser, struct bytes *ret_text)
 {
-    bool negative = take(parser, '-');
+    *ret_text = take_plain(parser);
+    if (take(parser, '"'))
+        return true;
+    buf_clear(&parser->unescaped);
+    buf_append_bytes(&parser->unescaped, *ret_text);
+    do {
+        if (!take_escape(parser))
+            return false;
+        buf_append_bytes(&parser->unescaped, take_plain(parser));
+    } while (!take(parser, '"'));
+    *ret_text = bytes_of_buf(&parser->unescaped);
+    return !parser->unescaped.overflowed;
+}
+
+static size_t take_digits(struct parser *parser)
+{
     const char *begin = parser->at;
-    json_int_t number = 0;
-    while (parser->at < parser->end && parser->at - begin < DIGITS_MAX && *parser->at >= '0' &&
-           *parser->at <= '9')
-        number = number * 10 + (*parser->at++ - '0');
-    if (parser->at == begin || (*begin == '0' && parser->at - begin > 1))
-        return NULL;
-    return json_integer(negative ? -number : number);
+    while (parser->at < parser->end && is_digit(*parser->at))
+        parser->at++;
+    return (size_t)(parser->at - begin);
 }
 
-static bool take_node(struct parser *parser)
+static json_t *take_number(struct parser *parser)
 {
-    if (parser->nodes_left == 0)
-        return false;
-    parser->nodes_left--;
-    return true;
+    const char *begin = parser->at;
+    const int sign = take(parser, '-') ? -1 : 1;
+    const char *digits = parser->at;
+    const size_t count = take_digits(parser);
+    if (count == 0 || (count > 1 && *digits == '0') ||
+        (take(parser, '.') && take_digits(parser) == 0))
+        return NULL;
+    if (take(parser, 'e') || take(parser, 'E')) {
+        if (!take(parser, '+'))
+            (void)take(parser, '-');
+        if (take_digits(parser) == 0)
+            return NULL;
+    }
+    if (count > DIGITS_MAX || parser->at != digits + count) {
+        MEM_AUTO char *text = mem_strndup(begin, (size_t)(parser->at - begin));
+        return parser->keys_max != 0 ? model_scalar_resolve(text, strlen(text))
+                                     : json_loads(text, JSON_DECODE_ANY, NULL);
+    }
+    json_int_t number = 0;
+    for (size_t i = 0; i < count; i++)
+        number = number * 10 + (digits[i] - '0');
+    return json_integer(sign * number);
 }
 
-static json_t *take_value(struct parser *parser, int depth);
+/* ---- Lists and maps */
+
+/* Where a value is. Unlike in a `struct model_path`, the key is not terminated. */
+struct place {
+    const struct place *parent; /* NULL in the outermost list or map. */
+    struct bytes key;           /* Without data in a list. */
+    size_t index;
+};
+
+static void format_place(const struct place *place, struct buf *text)
+{
+    if (place->parent != NULL)
+        format_place(place->parent, text);
+    if (place->key.data == NULL)
+        buf_printf(text, "[%zu]", place->index);
+    else
+        buf_printf(text, "%s%.*s", place->parent != NULL ? "." : "",
+                   (int)(place->key.size_bytes < KEY_SHOWN_BYTES_MAX ? place->key.size_bytes
+                                                                     : KEY_SHOWN_BYTES_MAX),
+                   (const char *)place->key.data);
+}
+
+static bool allow_duplicate(struct parser *parser, const struct place *place)
+{
+    buf_auto_t text = BUF_INIT;
+    if (parser->duplicates != NULL && json_array_size(parser->duplicates) < MODEL_DUPLICATES_MAX) {
+        format_place(place, &text);
+        if (text.data != NULL)
+            utf8_repair((char *)text.data);
+        (void)json_array_append_new(parser->duplicates, json_string(buf_text(&text)));
+    }
+    return parser->allows_duplicates;
+}
+
+static json_t *take_value(struct parser *parser, const struct place *place);
 
 static bool is_detail(struct bytes key)
 {
@@ -139,112 +236,134 @@ static bool is_detail(struct bytes key)
     return false;
 }
 
-static json_t *take_member_value(struct parser *parser, struct bytes key, int depth)
+static json_t *take_member_value(struct parser *parser, const struct place *place)
 {
+    if (!parser->is_outline || peek(parser) != '[' || !is_detail(place->key))
+        return take_value(parser, place);
     const struct bytes rest = {(const uint8_t *)parser->at, (size_t)(parser->end - parser->at)};
-    if (!parser->is_outline || !bytes_have_prefix(rest, "[") || !is_detail(key))
-        return take_value(parser, depth);
     parser->at += slice_first(rest).size_bytes;
     return json_array();
 }
 
-static bool take_member(struct parser *parser, json_t *object, int depth)
+static bool take_member(struct parser *parser, json_t *object, struct place *place)
 {
-    bool is_ascii = true;
-    if (!take(parser, '"') || json_object_size(object) == parser->keys_max || !take_node(parser))
+    const size_t count = json_object_size(object);
+    struct bytes *key = &place->key;
+    MEM_AUTO char *unescaped = NULL;
+    if (!take_token(parser, '"') || !take_text(parser, key) || !take_token(parser, ':'))
         return false;
-    const char *begin = parser->at;
-    struct bytes key = take_plain(parser, &is_ascii);
-    json_auto_t *escaped =
-        NULL; /* Escaped keys are common in managedFields, so handle them here. */
-    if (!is_ascii || !take(parser, '"')) {
-        parser->at = begin;
-        escaped = take_string(parser);
-        if (escaped == NULL)
-            return false;
-        key = (struct bytes){(const uint8_t *)json_text(escaped), json_string_length(escaped)};
+    if (parser->keys_max != 0 && count == parser->keys_max)
+        return exceed(parser, "has", parser->keys_max, "keys in one map");
+    parser->values_count += parser->keys_max != 0;
+    if (key->data == parser->unescaped.data) {
+        unescaped = mem_strdup(buf_text(&parser->unescaped));
+        key->data = (const uint8_t *)unescaped;
     }
-    size_t count = json_object_size(object);
-    bool taken = take(parser, ':') &&
-                 json_object_setn_new_nocheck(object, (const char *)key.data, key.size_bytes,
-                                              take_member_value(parser, key, depth)) == 0;
-    return taken && json_object_size(object) > count;
+    return json_object_setn_new_nocheck(object, (const char *)key->data, key->size_bytes,
+                                        take_member_value(parser, place)) == 0 &&
+           (json_object_size(object) > count || allow_duplicate(parser, place));
 }
 
-/* Parses the items after an opening bracket. Takes ownership of `collection`. */
-static json_t *take_items(struct parser *parser, json_t *collection, char closing, int depth)
+/* Consumes the items after an opening bracket. */
+static bool take_items(struct parser *parser, json_t *collection, const struct place *parent)
 {
-    bool taken = depth <= MODEL_DEPTH_MAX;
-    if (taken && take(parser, closing))
-        return collection;
-    do
-        taken = taken && (closing == '}'
-                              ? take_member(parser, collection, depth)
-                              : json_array_append_new(collection, take_value(parser, depth)) == 0);
-    while (taken && take(parser, ','));
-    if (taken && take(parser, closing))
-        return collection;
-    json_decref(collection);
-    return NULL;
+    const bool is_map = json_is_object(collection);
+    if (++parser->depth > parser->depth_max)
+        return exceed(parser, "is nested", parser->depth_max, "levels deep");
+    bool has_more = peek(parser) != (is_map ? '}' : ']');
+    for (struct place place = {.parent = parent}; has_more; place.index++) {
+        if (is_map ? !take_member(parser, collection, &place)
+                   : json_array_append_new(collection, take_value(parser, &place)) != 0)
+            return false;
+        has_more = take_token(parser, ',');
+    }
+    parser->depth--;
+    return take_token(parser, is_map ? '}' : ']');
 }
 
-static json_t *take_value(struct parser *parser, int depth)
+static json_t *take_value(struct parser *parser, const struct place *place)
 {
-    if (!take_node(parser))
+    const char first = peek(parser);
+    struct bytes text;
+    if (++parser->values_count > parser->values_max &&
+        !exceed(parser, "has", parser->values_max, "values"))
         return NULL;
-    if (take(parser, '"'))
-        return take_string(parser);
-    if (take(parser, '{'))
-        return take_items(parser, json_object(), '}', depth + 1);
-    if (take(parser, '['))
-        return take_items(parser, json_array(), ']', depth + 1);
+    parser->at += first == '"' || first == '{' || first == '[';
+    if (first == '"')
+        return take_text(parser, &text)
+                   ? json_stringn_nocheck((const char *)text.data, text.size_bytes)
+                   : NULL;
+    if (first == '{' || first == '[') {
+        json_t *collection = first == '{' ? json_object() : json_array();
+        if (take_items(parser, collection, place))
+            return collection;
+        json_decref(collection);
+        return NULL;
+    }
     if (take_word(parser, "true"))
         return json_true();
     if (take_word(parser, "false"))
         return json_false();
-    return take_word(parser, "null") ? json_null() : take_integer(parser);
+    return take_word(parser, "null") ? json_null() : take_number(parser);
 }
 
-/* `parser` has only its options set. Returns NULL for input that it does not recognize. */
-static json_t *take_document(struct parser parser, struct bytes text)
+/* ---- Documents */
+
+/* `parser` has only its options set. */
+static json_t *parse(struct parser parser, struct bytes text, struct error *error)
 {
-    if (!bytes_have_prefix(text, "{"))
-        return NULL;
+    const char *begin = text.size_bytes > 0 ? (const char *)text.data : "";
     model_json_prepare();
-    parser.at = (const char *)text.data;
-    parser.end = parser.at + text.size_bytes;
-    parser.unescaped = BUF_INIT;
-    json_t *json = take_value(&parser, 0);
+    parser.at = begin;
+    parser.end = begin + text.size_bytes;
+    parser.error = error;
+    json_t *json = take_value(&parser, NULL);
     buf_fini(&parser.unescaped);
-    (void)take(&parser, '\n'); /* Go's encoder appends one. */
-    if (parser.at == parser.end)
+    if (json != NULL && peek(&parser) == '\0' && parser.at == parser.end)
         return json;
     json_decref(json);
+    if (!parser.is_over_limit)
+        (void)error_set(error, ERROR_INVALID, "invalid JSON: unexpected %s after %td bytes",
+                        parser.at == parser.end ? "end" : "input", parser.at - begin);
     return NULL;
 }
 
-static json_t *parse(const void *text, size_t size_bytes, bool is_outline)
+static json_t *parse_stored(struct bytes text, bool is_outline)
 {
+    struct error ignored = ERROR_INIT;
     const struct parser options = {
-        .is_outline = is_outline, .nodes_left = SIZE_MAX, .keys_max = SIZE_MAX};
-    if (size_bytes == 0)
-        return NULL;
-    model_json_prepare();
-    json_t *json = take_document(options, (struct bytes){text, size_bytes});
-    return json != NULL ? json : json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
+        .values_max = SIZE_MAX, .depth_max = JSON_PARSER_MAX_DEPTH, .is_outline = is_outline};
+    return text.size_bytes > 0 ? parse(options, text, &ignored) : NULL;
 }
 
-json_t *model_compact_parse(struct bytes text, size_t nodes_max, size_t keys_max)
+json_t *slice_parse(struct bytes value)
 {
-    return take_document((struct parser){.nodes_left = nodes_max, .keys_max = keys_max}, text);
+    return parse_stored(value, false);
 }
 
 json_t *model_stored_parse(const void *text, size_t size_bytes)
 {
-    return parse(text, size_bytes, false);
+    json_auto_t *json = parse_stored((struct bytes){text, size_bytes}, false);
+    return json_is_object(json) || json_is_array(json) ? json_incref(json) : NULL;
 }
 
 json_t *model_outline_parse(struct bytes body)
 {
-    return parse(body.data, body.size_bytes, true);
+    return parse_stored(body, true);
+}
+
+json_t *model_parse_lenient(struct bytes text, size_t values_max, size_t keys_max,
+                            json_t *duplicates, struct error *error)
+{
+    const struct parser options = {.values_max = values_max,
+                                   .depth_max = MODEL_DEPTH_MAX,
+                                   .keys_max = keys_max,
+                                   .allows_duplicates = true,
+                                   .duplicates = duplicates};
+    return parse(options, text, error);
+}
+
+json_t *model_parse_bounded(struct bytes text, size_t values_max, struct error *error)
+{
+    return model_parse_lenient(text, values_max, 0, NULL, error);
 }

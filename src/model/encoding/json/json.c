@@ -4,8 +4,6 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/json_foreach.h"
-#include "base/memory_auto.h"
 #include "model/encoding/json_writer.h"
 #include "model/schema/limits.h"
 
@@ -72,16 +70,22 @@ const char *model_json_type_name(const json_t *json)
     return "unknown";
 }
 
-json_t *model_json_copy(json_t *json)
+json_t *model_json_copy(const json_t *original)
 {
+    json_t *json = (json_t *)(uintptr_t)original; /* jansson's iterators are not const. */
     if (json_is_array(json)) {
         json_t *array = model_json_require(json_array());
-        JSON_ARRAY_FOREACH (item, json)
-            model_json_push(array, model_json_copy(item));
+        const int extended = json_array_extend(array, json);
+        ASSERT(extended == 0);
+        for (size_t i = 0, count = json_array_size(json); i < count; i++) {
+            const json_t *item = json_array_get(json, i);
+            if (json_is_object(item) || json_is_array(item))
+                (void)json_array_set_new(array, i, model_json_copy(item));
+        }
         return array;
     }
     if (!json_is_object(json))
-        return model_json_require(json_copy(json));
+        return json_incref(json);
     json_t *object = model_json_require(json_object());
     for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at)) {
         int put = json_object_setn_new_nocheck(object, json_object_iter_key(at),
@@ -125,8 +129,7 @@ json_t *model_json_parse(const char *text, size_t values_max)
 
 void model_json_dump_into(json_t *object, struct buf *ret_body)
 {
-    size_t size_bytes = 0;
-    MEM_AUTO char *text = model_json_dump(object, &size_bytes);
-    buf_append(ret_body, text, size_bytes);
+    ASSERT(object != NULL);
+    model_json_write_sorted(object, ret_body);
     json_decref(object);
 }

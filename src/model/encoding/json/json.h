@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "base/buf.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
 
 /* Seeds jansson's hash tables. Every entry point calls this before creating an object, because
@@ -20,10 +21,6 @@ void model_json_push(json_t *array, json_t *value);
 /* Returns the member `key` (borrowed). A missing one is first added with `create`, which is
  * json_object or json_array. */
 json_t *model_json_ensure(json_t *object, const char *key, json_t *(*create)(void));
-
-/* Returns a deep copy of `json`, which must not be NULL. Twice as fast as json_deep_copy(), which
- * checks every container for cycles. */
-json_t *model_json_copy(json_t *json);
 
 /* Returns the member as a string, or NULL if it is missing or not a string. */
 const char *model_json_text(const json_t *object, const char *key);

@@ -108,16 +108,6 @@ bool slice_text(struct bytes value, char *text, size_t text_bytes)
            copy(json_text(json), json_string_length(json), text, text_bytes);
 }
 
-json_t *slice_parse(struct bytes value)
-{
-    if (value.size_bytes == 0)
-        return NULL;
-    if (value.data[0] == '{')
-        return model_body_parse(value);
-    model_json_prepare();
-    return json_loadb((const char *)value.data, value.size_bytes, JSON_DECODE_ANY, NULL);
-}
-
 bool slice_equal(struct bytes a, struct bytes b)
 {
     return a.size_bytes > 0 && a.size_bytes == b.size_bytes &&

@@ -22,7 +22,7 @@
 #define MODEL_REQUEST_VALUES_MAX 60000
 
 /* Parses user-supplied JSON. Returns a new reference to a value of any type, or NULL with
- * ERROR_LIMIT (checked before anything is allocated) or ERROR_INVALID. */
+ * ERROR_LIMIT (as soon as a limit is exceeded) or ERROR_INVALID. */
 json_t *model_parse_bounded(struct bytes text, size_t values_max, struct error *error);
 
 /* Adds the number of values in `json` to `*values_count`. `depth` is the number of maps and lists
