@@ -10,6 +10,7 @@
 #include "base/json_text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "request/routes.h"
 #include "shoal/quarantine.h"
 
@@ -169,7 +170,7 @@ static bool take_mutation(struct api_request *request, const json_t *mutated, js
                         "the request");
         return false;
     }
-    json_t *copy = json_deep_copy(mutated), *metadata = json_object_get(copy, "metadata");
+    json_t *copy = model_json_copy(mutated), *metadata = json_object_get(copy, "metadata");
     (void)json_object_del(metadata, "resourceVersion");
     (void)json_object_set(metadata, "resourceVersion",
                           field_at(*object, "metadata.resourceVersion"));

@@ -59,8 +59,7 @@ void creations_free(struct api *api)
 
 static struct bytes mutated_body(const struct creation *creation)
 {
-    return (struct bytes){(const uint8_t *)creation->mutated.canonical,
-                          creation->mutated.size_bytes};
+    return model_object_body(&creation->mutated);
 }
 
 /* Responds to the core, and frees the creation. `problem` is NULL if it is allowed. */
@@ -223,7 +222,7 @@ static void on_mutated(void *user, const struct admission_result *result)
     if (result->object != NULL ||
         (kind->standalone && model_pod_hold_of(bytes_of_buf(&creation->body)) != MODEL_HOLD_NONE)) {
         json_auto_t *before = model_body_parse(bytes_of_buf(&creation->body));
-        json_auto_t *after = json_deep_copy(result->object != NULL ? result->object : before);
+        json_auto_t *after = model_json_copy(result->object != NULL ? result->object : before);
         check_identity(before, after, &problem);
         if (problem.size_bytes == 0)
             load(creation, after, &problem);

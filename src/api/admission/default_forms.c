@@ -9,24 +9,17 @@
 #include "model/object/annotation.h"
 #include "model/object/implied.h"
 #include "model/object/scale_decision.h"
-#include "model/validation/canonical.h"
 #include "resource/resource.h"
 #include "shoal/quarantine.h"
 
-void defaults_match(struct api *api, const struct resource_path *path, json_t *json)
+void defaults_match(const struct model_kind_info *kind, const json_t *stored, json_t *json)
 {
-    json_auto_t *stored = model_has_implied(path->kind) ? object_stored_at(api, path) : NULL;
     /* A workload that adopts compares templates with those of other objects, so it never stores an
      * implied field. An exported manifest then has the template of the original. */
-    if (stored != NULL || model_adopted_kind(path->kind) != NULL)
-        model_implied_match(path->kind, stored, json);
-    if (path->kind->scalable)
+    if (stored != NULL || model_adopted_kind(kind) != NULL)
+        model_implied_match(kind, stored, json);
+    if (kind->scalable)
         model_restore_idle_replicas(json);
-}
-
-static struct bytes body_of(const struct model_object *object)
-{
-    return (struct bytes){(const uint8_t *)object->canonical, object->size_bytes};
 }
 
 /* Returns the body that `object` replaces. Empty if there is none. */
@@ -43,7 +36,7 @@ static bool has_template_of(const struct model_object *object, struct bytes stor
 {
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
     return slice_equal(model_template_slice(kind, stored),
-                       model_template_slice(kind, body_of(object)));
+                       model_template_slice(kind, model_object_body(object)));
 }
 
 /* A Pod's images may change, although the rest of its spec may not. */
@@ -51,7 +44,7 @@ static bool is_valid_pod_update(const struct model_object *object, struct bytes 
 {
     struct model_issues issues = {.items = NULL};
     bool is_valid = model_kind_info(object->key.kind)->standalone &&
-                    model_check_update(stored, body_of(object), &issues) == 0;
+                    model_check_update(stored, model_object_body(object), &issues) == 0;
     model_issues_fini(&issues);
     return is_valid;
 }
@@ -85,9 +78,8 @@ void daemonset_count_templates(struct api *api, struct model_object *object)
     bool changes = !has_template_of(object, stored);
     if (stored.size_bytes == 0 || (!is_counted && !changes))
         return; /* The first generation is implied. */
-    json_auto_t *json = model_body_parse(body_of(object));
+    json_auto_t *json = model_body_parse(model_object_body(object));
     model_annotate(json, MODEL_ANNOTATION_TEMPLATE_GENERATION,
                    json_sprintf("%lld", (is_counted ? strtoll(text, NULL, 10) : 1) + changes));
-    mem_free(object->canonical);
-    object->canonical = model_dump_generated(json, &object->size_bytes);
+    model_object_set(object, json);
 }

@@ -5,7 +5,7 @@
 #include "request/request.h"
 
 /* Removes the implied fields (model/object/implied.h) that a client was shown and writes back. */
-void defaults_match(struct api *api, const struct resource_path *path, json_t *json);
+void defaults_match(const struct model_kind_info *kind, const json_t *stored, json_t *json);
 /* Replaces `object`, the result of validating `json`, by its minimal form if a value such as
  * `privileged: false` would otherwise restart pods. */
 void defaults_choose_form(struct api *api, json_t *json, struct model_object *object);

@@ -6,6 +6,7 @@
 #include "lookup/lookup.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "plugins.h"
 #include "pods/pod_defaults.h"
 #include "runtime_classes.h"
@@ -16,7 +17,7 @@ json_t *admission_decode(struct api *api, const struct model_kind_info *kind, js
     const struct model_legacy_version *legacy = kind->legacy_version;
     const bool is_legacy =
         legacy != NULL && strcmp(field_text(json, "apiVersion"), legacy->api_version) == 0;
-    json_auto_t *current = is_legacy ? json_deep_copy(json) : json_incref(json);
+    json_auto_t *current = is_legacy ? model_json_copy(json) : json_incref(json);
     if (is_legacy)
         legacy->to_current(current);
     if (kind->custom != NULL)
@@ -29,7 +30,7 @@ json_t *admission_defaults(struct api *api, const struct model_kind_info *kind,
 {
     const struct resource_path path = {.kind = kind, .namespace_name = namespace_name};
     struct model_issues issues;
-    json_auto_t *copy = json_deep_copy(json);
+    json_auto_t *copy = model_json_copy(json);
     if (kind->standalone) {
         limitranges_complete(api, &path, copy);
         runtime_class_complete(api, &path, copy);

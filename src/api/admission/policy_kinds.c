@@ -96,7 +96,7 @@ static bool may_read(struct api_request *request, const json_t *param_kind, cons
 
 static json_t *spec_of(const struct model_object *object)
 {
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes body = model_object_body(object);
     return slice_parse(slice_member(body, "spec"));
 }
 

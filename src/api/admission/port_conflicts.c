@@ -140,7 +140,7 @@ bool exposure_record_service(struct api_request *request, const struct model_obj
 {
     const struct port_request now = {api_now(request->api).wall_ms,
                                      !access_is_owner(&request->user)};
-    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes after = model_object_body(object);
     const struct services *services = core_services(request->api->host.core);
     json_t *record = service_record_requests(body_before_write(request->api, object), after, now);
     for (size_t i = 0; i < 2; i++) {
@@ -316,7 +316,7 @@ bool exposure_allows(struct api_request *request, const char *key,
                                 .key = key,
                                 .namespace_name = object->key.namespace_name,
                                 .name = object->key.name,
-                                .body = {(const uint8_t *)object->canonical, object->size_bytes}};
+                                .body = model_object_body(object)};
     const enum model_gateway_kind gateway_kind = model_gateway_kind_of(key);
     const bool is_gateway_api = gateway_kind < MODEL_GATEWAY_KINDS_COUNT;
     if (is_gateway_api)

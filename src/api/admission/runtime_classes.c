@@ -57,7 +57,7 @@ void runtime_class_complete(struct api *api, const struct resource_path *path, j
 bool runtime_class_allows(struct api_request *request, const struct model_object *object)
 {
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
-    struct bytes text = {(const uint8_t *)object->canonical, object->size_bytes};
+    struct bytes text = model_object_body(object);
     for (const char *const *key = kind->pod_keys; *key != NULL; key++)
         text = slice_member(text, *key);
     text = slice_member(text, "spec");

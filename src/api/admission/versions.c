@@ -5,6 +5,7 @@
 
 #include "custom/custom.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "resource/resource.h"
 
 const struct model_kind_info *versions_find_kind(struct api *api, const char *api_version,
@@ -71,7 +72,7 @@ static json_t *convert(struct api *api, const struct model_kind_info *kind, cons
         return custom_in_version(api, kind, json_incref(object));
     if (strcmp(api_version, kind->api_version) != 0)
         return view_in_version(kind->legacy_version, json_incref(object));
-    json_t *copy = json_deep_copy(object);
+    json_t *copy = model_json_copy(object);
     kind->legacy_version->to_current(copy);
     return copy;
 }

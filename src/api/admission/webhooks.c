@@ -10,6 +10,7 @@
 #include "lookup/lookup.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/patch/patch.h"
 #include "request/failures.h"
 #include "versions.h"
@@ -151,7 +152,7 @@ static void apply_patch(struct admission_chain *chain, const struct review *revi
     struct error error = ERROR_INIT;
     json_t *before = NULL, *old_object = NULL;
     (void)admission_objects(chain, review->api_version, &before, &old_object); /* It has them. */
-    json_auto_t *after = json_deep_copy(before);
+    json_auto_t *after = model_json_copy(before);
     if (before == NULL) {
         admission_fail_internal(chain,
                                 "admission webhook \"%s\" attempted to modify the object, which is "

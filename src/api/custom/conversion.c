@@ -14,6 +14,7 @@
 #include "model/custom/object.h"
 #include "model/custom/review.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/schema/limits.h"
 
@@ -60,7 +61,7 @@ json_t *custom_in_version(struct api *api, const struct model_kind_info *kind, j
 {
     if (!is_in_other_version(kind, item))
         return item;
-    json_t *copy = json_deep_copy(item);
+    json_t *copy = model_json_copy(item);
     json_decref(item);
     model_custom_prune(definitions_load(api, kind), copy);
     return copy;
@@ -136,7 +137,7 @@ static void join_status(const json_t *original, json_t *converted)
     json_t *extension = json_object_get(converted, "shoal");
     (void)json_object_del(converted, "status");
     (void)json_object_set_new(converted, "status",
-                              json_deep_copy(json_object_get(original, "status")));
+                              model_json_copy(json_object_get(original, "status")));
     (void)json_object_del(extension, STATUS_VERSION);
     if (json_object_size(extension) == 0)
         (void)json_object_del(converted, "shoal");

@@ -5,6 +5,7 @@
 #include "conversion.h"
 #include "definitions.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "write/stages.h"
 
 json_t *conversion_failure_status(const char *failure)
@@ -36,8 +37,8 @@ static json_t *conversion_input(const struct model_kind_info *kind, json_t *obje
 /* Returns a copy of `converted` with the current metadata of `object`. */
 static json_t *with_metadata_of(const json_t *object, const json_t *converted)
 {
-    json_t *result = json_deep_copy(converted);
-    json_t *metadata = json_deep_copy(json_object_get(object, "metadata"));
+    json_t *result = model_json_copy(converted);
+    json_t *metadata = model_json_copy(json_object_get(object, "metadata"));
     conversion_copy_metadata(converted, metadata);
     (void)json_object_set_new(result, "metadata", metadata);
     return result;
@@ -50,7 +51,7 @@ void conversion_copy_metadata(const json_t *converted, json_t *metadata)
         (void)json_object_del(metadata, names[i]);
         (void)json_object_set_new(
             metadata, names[i],
-            json_deep_copy(json_object_get(json_object_get(converted, "metadata"), names[i])));
+            model_json_copy(json_object_get(json_object_get(converted, "metadata"), names[i])));
     }
 }
 
@@ -66,7 +67,7 @@ static void convert(struct converter *converter, const struct model_kind_info *k
         return;
     }
     /* The caller continues after a need, and may change the object. */
-    const struct write_question question = {.object = json_deep_copy(*object), .kind = kind};
+    const struct write_question question = {.object = model_json_copy(*object), .kind = kind};
     const json_t *answer = write_ask(request->write, WRITE_NEEDS_CONVERSION, question,
                                      conversion_input(kind, *object));
     json_decref(question.object);

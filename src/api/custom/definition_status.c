@@ -10,6 +10,7 @@
 #include "custom.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/status_register.h"
@@ -62,15 +63,13 @@ static bool update_init(struct api *api, const struct model_object *object, stru
     return known != NULL &&
            core_object(api->host.core, model_key_format(&object->key, update->key),
                        &update->current) &&
-           model_definition_init(
-               (struct bytes){(const uint8_t *)object->canonical, object->size_bytes},
-               &update->after);
+           model_definition_init(model_object_body(object), &update->after);
 }
 
 /* Inserts the member "shoal" before "spec", where it sorts. */
 static void insert_record(struct model_object *object, struct bytes record)
 {
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes body = model_object_body(object);
     const struct bytes metadata = slice_member(body, "metadata");
     const size_t head_bytes = (size_t)(metadata.data - body.data) + metadata.size_bytes;
     struct buf text = BUF_INIT;
@@ -245,6 +244,6 @@ json_t *definition_status(struct api *api, const struct store_object *object)
     }
     if (definition != NULL && definition->is_established)
         (void)json_object_set_new(status, "acceptedNames",
-                                  json_deep_copy(field_at(item, "spec.names")));
+                                  model_json_copy(field_at(item, "spec.names")));
     return status;
 }

@@ -4,6 +4,7 @@
 #include "custom.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/status_register.h"
 
@@ -95,7 +96,7 @@ void custom_present(struct api *api, const struct store_object *object,
     }
     const bool is_mixed = status.counts && status.api_version[0] != '\0' &&
                           strcmp(status.api_version, api_version) != 0;
-    json_t *foreign = is_mixed ? json_deep_copy(json_object_get(json, "status")) : NULL;
+    json_t *foreign = is_mixed ? model_json_copy(json_object_get(json, "status")) : NULL;
     (void)json_object_set_new(json, "apiVersion", json_string(api_version));
     if (stored != NULL)
         model_custom_complete(definitions_load(api, &stored->info), json);

@@ -10,6 +10,7 @@
 #include "request/request.h"
 #include "resource/resource.h"
 #include "strategies.h"
+#include "write/stages.h"
 
 /* Returns a new set of the accounts of other namespaces that a binding names. */
 static json_t *subjects_foreign(const json_t *binding, const char *namespace_name)
@@ -26,10 +27,9 @@ static json_t *subjects_foreign(const json_t *binding, const char *namespace_nam
 
 /* Returns true if a tenant's write must mark the binding. A write that leaves the foreign accounts
  * as they are does not change who has named them. */
-static bool subjects_are_by_tenant(struct api *api, const struct resource_path *path,
+static bool subjects_are_by_tenant(const json_t *stored, const struct resource_path *path,
                                    const json_t *binding)
 {
-    json_auto_t *stored = object_stored_at(api, path);
     json_auto_t *before = subjects_foreign(stored, path->namespace_name);
     json_auto_t *after = subjects_foreign(binding, path->namespace_name);
     return json_object_size(after) > 0 &&
@@ -48,7 +48,7 @@ bool subjects_choose(struct api_request *request, const struct resource_path *pa
                                             .name = ""};
     if (access_may(request->api, &request->user, &everywhere))
         return true;
-    if (subjects_are_by_tenant(request->api, path, json))
+    if (subjects_are_by_tenant(write_stored(request->write), path, json))
         model_annotate(json, SUBJECTS_BY_TENANT, json_string("true"));
     else
         (void)json_object_del(field_at(json, "metadata.annotations"), SUBJECTS_BY_TENANT);

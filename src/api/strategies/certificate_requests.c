@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 
 /* Limits the cost of comparing conditions with each other. */
 #define CONDITIONS_MAX 64
@@ -91,12 +92,12 @@ static json_t *with_old_decisions(const json_t *before, const json_t *written)
         if (is_decision(type))
             condition = field_find(before, "type", type);
         if (condition != NULL)
-            (void)json_array_append_new(conditions, json_deep_copy(condition));
+            (void)json_array_append_new(conditions, model_json_copy(condition));
     }
     JSON_ARRAY_FOREACH (item, before) {
         const char *type = field_text(item, "type");
         if (is_decision(type) && field_find(conditions, "type", type) == NULL)
-            (void)json_array_append_new(conditions, json_deep_copy(item));
+            (void)json_array_append_new(conditions, model_json_copy(item));
     }
     return conditions;
 }

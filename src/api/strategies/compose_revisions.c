@@ -10,7 +10,7 @@
 bool compose_revision_mark(struct api_request *request, const struct resource_path *path,
                            struct model_object *object)
 {
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes body = model_object_body(object);
     (void)path;
     if (access_is_owner(&request->user) ||
         slice_member(slice_from_member(slice_from_member(body, "metadata"), "labels"),

@@ -8,6 +8,7 @@
 #include "request/request.h"
 #include "shoal/quarantine.h"
 #include "strategies.h"
+#include "write/stages.h"
 
 /* Undoes `job_enrich` in a Job that a client sends back, because its template is immutable. */
 bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json)
@@ -20,7 +21,7 @@ bool job_choose(struct api_request *request, const struct resource_path *path, j
     if (path->name == NULL || !model_key_of(&key, path->kind, path->namespace_name, path->name) ||
         !core_raw_object(request->api->host.core, model_key_format(&key, text), &object))
         return true;
-    json_auto_t *stored = object_stored(request->api, text);
+    const json_t *stored = write_stored(request->write);
     json_auto_t *shown = json_string(model_uid_format(object.uid, uid));
     json_t *labels = field_at(json, JOB_TEMPLATE_LABELS);
     if (field_at(stored, "metadata.labels") == NULL &&

@@ -97,7 +97,7 @@ bool namespace_keep_trust(struct api_request *request, const struct resource_pat
 {
     struct api *api = request->api;
     const char *name = object->key.name;
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes body = model_object_body(object);
     const struct trust was = trust_of(api, name), is = trust_parse(body);
     struct store_object stored = {.key = NULL};
     buf_auto_t text = BUF_INIT;

@@ -3,32 +3,30 @@
 #include "pods/pod_defaults.h"
 #include "request/request.h"
 #include "strategies.h"
+#include "write/stages.h"
 
 /* These fields come from the pod's assignment. Clients such as Airflow send the whole pod that they
  * have read as a patch, and repeating a field is not a change. */
-static void remove_assigned_fields(struct api *api, const struct resource_path *path,
-                                   const json_t *stored, json_t *spec)
+static void remove_assigned_fields(struct write *write, const json_t *stored, json_t *spec)
 {
     static const char *const names[] = {"nodeName", "ephemeralContainers", "securityContext"};
-    json_auto_t *shown = NULL;
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         const json_t *given = json_object_get(spec, names[i]);
         if (given == NULL || json_object_get(stored, names[i]) != NULL)
             continue;
-        if (shown == NULL)
-            shown = object_find(api, path);
-        if (json_equal(given, json_object_get(json_object_get(shown, "spec"), names[i])))
+        if (json_equal(given,
+                       json_object_get(json_object_get(write_shown(write), "spec"), names[i])))
             (void)json_object_del(spec, names[i]);
     }
 }
 
 bool pod_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    json_auto_t *stored = object_stored_at(request->api, path);
+    const json_t *stored = write_stored(request->write);
     const json_t *stored_spec = json_object_get(stored, "spec");
     json_t *spec = json_object_get(json, "spec");
     if (stored != NULL)
-        remove_assigned_fields(request->api, path, stored_spec, spec);
+        remove_assigned_fields(request->write, stored_spec, spec);
     pod_defaults_remove(request->api, path->namespace_name, stored_spec, spec);
     return true;
 }

@@ -279,8 +279,7 @@ static bool fits_rbac_limit(struct api_request *request, const struct model_obje
         core_object(request->api->host.core, model_key_format(key, text), &stored)
             ? rbac_usage_of(stored.body)
             : (struct rbac_usage){.size_bytes = 0};
-    const struct rbac_usage after =
-        rbac_usage_of((struct bytes){(const uint8_t *)object->canonical, object->size_bytes});
+    const struct rbac_usage after = rbac_usage_of(model_object_body(object));
     if (!outgrows_limit(used.size_bytes, before.size_bytes, after.size_bytes, max.size_bytes) &&
         !outgrows_limit(used.items_count, before.items_count, after.items_count, max.items_count))
         return true;

@@ -119,7 +119,7 @@ bool grant_reload(struct api_request *request, json_t *json, struct model_object
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object)
 {
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes body = model_object_body(object);
     char type[sizeof(TYPE)];
     if (!slice_text(slice_member(body, "type"), type, sizeof(type)) || strcmp(type, TYPE) != 0)
         return true;

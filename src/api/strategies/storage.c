@@ -70,7 +70,7 @@ static bool note_handle(void *context, const struct store_object *pv)
 bool volume_admit(struct api_request *request, const struct model_object *object)
 {
     const struct core *core = request->api->host.core;
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes body = model_object_body(object);
     struct handle_search search = {core, object->key.name, .source = model_volume_source(body)};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct store_object current;

@@ -15,7 +15,7 @@ static bool read_planned(struct write *write)
 
 static bool respond_plan(struct write *write)
 {
-    const struct bytes body = {(const uint8_t *)write->object.canonical, write->object.size_bytes};
+    const struct bytes body = model_object_body(&write->object);
     respond_json(write->request, 200,
                  json_pack("{s:s, s:o}", "kind", "Plan", "pods",
                            core_plan(write->api->host.core, write->key, body)));

@@ -4,6 +4,7 @@
 #include "base/json_foreach.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "request/failures.h"
 #include "subresources.h"
 #include "write/write.h"
@@ -67,7 +68,7 @@ static bool read_resize(struct write *write)
     }
     const bool is_patch = request->method == HTTP1_PATCH;
     if (!write_keep(&write->body,
-                    is_patch ? json_deep_copy(write->document) : body_document(request)) ||
+                    is_patch ? model_json_copy(write->document) : body_document(request)) ||
         (is_patch && !write_patch(request, &write->body, write->path.kind->schema)) ||
         !status_is_unchanged(request, &write->path, write->body))
         return false;

@@ -11,6 +11,7 @@
 #include "lookup/lookup.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/status_register.h"
 #include "model/validation/status.h"
 #include "read/read.h"
@@ -109,8 +110,8 @@ static bool read_document(struct write *write)
     const struct model_schema_object *schema = status_kind(write).schema;
     if (request->method == HTTP1_PUT)
         return write_keep(&write->body, body_document(request));
-    (void)write_keep(&write->body, json_deep_copy(write->current));
-    (void)json_object_set_new(write->body, "status", json_deep_copy(write->status.shown));
+    (void)write_keep(&write->body, model_json_copy(write->current));
+    (void)json_object_set_new(write->body, "status", model_json_copy(write->status.shown));
     if (!write_is_apply(request))
         return write_accepts_patch_type(request) && write_patch(request, &write->body, schema);
     return write_keep(&write->status.config, apply_read_config(request, schema)) &&
@@ -169,7 +170,7 @@ static bool check_status(struct write *write)
 {
     struct api_request *request = write->request;
     const struct status_rules *rules = status_rules(write->path.kind, write->current);
-    (void)write_keep(&write->draft, json_deep_copy(write->body));
+    (void)write_keep(&write->draft, model_json_copy(write->body));
     json_t *status = json_object_get(write->draft, "status");
     struct model_issues issues;
     enum model_unknown unknown;
@@ -393,7 +394,7 @@ static bool read_status_again(struct write *write)
 
 static bool write_object_first(struct write *write, bool with_metadata)
 {
-    (void)write_keep(&write->document, json_deep_copy(write->current));
+    (void)write_keep(&write->document, model_json_copy(write->current));
     write->path.subresource = NULL;
     if (with_metadata)
         copy_metadata(write->draft, write->document);
@@ -457,7 +458,7 @@ static bool deletes_object(const struct write *write)
 /* Returns the object as the write leaves it. */
 static json_t *result_of(const struct write *write, bool with_metadata)
 {
-    json_t *result = json_deep_copy(write->current);
+    json_t *result = model_json_copy(write->current);
     if (!lacks_status(write) || changes_status(write))
         (void)json_object_set(result, "status", write->status.written);
     if (with_metadata)

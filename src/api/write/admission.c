@@ -161,7 +161,7 @@ static bool check_existing(void *context, const struct store_object *object)
 
 bool namespace_admit(struct api_request *request, const struct model_object *namespace)
 {
-    const struct bytes after = {(const uint8_t *)namespace->canonical, namespace->size_bytes};
+    const struct bytes after = model_object_body(namespace);
     struct api *api = request->api;
     struct existing existing = {.request = request,
                                 .security = model_pod_security_of(after, "enforce")};
@@ -217,7 +217,7 @@ static bool jobs_are_allowed(struct api_request *request, const char *owner_key,
                              const struct model_object *object)
 {
     const struct bytes before = object_body(request->api, owner_key);
-    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes after = model_object_body(object);
     const bool is_same = before.size_bytes > 0 &&
                          slice_equal(slice_member(before, "spec"), slice_member(after, "spec"));
     json_auto_t *json = model_stored_parse(object->canonical, object->size_bytes);
@@ -243,7 +243,7 @@ static bool jobs_are_allowed(struct api_request *request, const char *owner_key,
 
 bool admission_allows_privileges(struct api_request *request, const struct model_object *object)
 {
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes body = model_object_body(object);
     const struct model_pod_security enforced =
         model_pod_security_of(namespace_body(request->api, object->key.namespace_name), "enforce");
     struct model_issues issues = {.items = NULL};
@@ -261,7 +261,7 @@ bool admission_allows_usage(struct api_request *request, const char *key,
 {
     struct api *api = request->api;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
-    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes after = model_object_body(object);
     if (info->namespaced &&
         (!limitranges_allow(request, object) || !quotas_allow(request, key, object)))
         return false;
@@ -304,7 +304,7 @@ bool admission_allows(struct api_request *request, const char *key,
 {
     struct api *api = request->api;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
-    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes after = model_object_body(object);
     if (strategy_of(info)->admit != NULL && !strategy_of(info)->admit(request, object))
         return false;
     const struct bytes before = object_body(api, key);

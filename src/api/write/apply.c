@@ -57,14 +57,11 @@ bool apply_merge(struct write *write)
     struct api_request *request = write->request;
     const struct resource_path *path = &write->path;
     struct author author;
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!status_is_unchanged(request, path, write->config))
         return false;
     author_init(request, path, &author);
     write_complete(write, write->config);
-    if (write_path_key(write, &key))
-        (void)write_keep(&write->live, object_stored(write->api, model_key_format(&key, text)));
+    (void)write_keep(&write->live, json_incref(write_stored(write)));
     if (!custom_live(request, path, &write->live))
         return false;
     json_t *merged = model_apply_merge(write->live, write->config, path->kind, &author.writer);

@@ -59,7 +59,7 @@ bool authors_record(struct write *write)
 {
     struct api_request *request = write->request;
     const struct model_kind_info *kind = write->path.kind;
-    const struct bytes after = {(const uint8_t *)write->object.canonical, write->object.size_bytes};
+    const struct bytes after = model_object_body(&write->object);
     const bool is_person = request->user.creators.count > 0;
     struct store_object stored = {.body = {.data = NULL}};
     buf_auto_t name = BUF_INIT, authors = BUF_INIT;

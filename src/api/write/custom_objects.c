@@ -11,7 +11,6 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
-#include "model/validation/canonical.h"
 #include "request/request.h"
 #include "shoal/quarantine.h"
 #include "write.h"
@@ -21,7 +20,7 @@ static bool find_current(struct write *write)
 {
     if (write->converted != NULL || write->path.name == NULL)
         return true;
-    write->converted = object_find(write->api, &write->path);
+    write->converted = model_json_copy(write_shown(write));
     return conversion_require(write->request, write->path.kind, &write->converted) ||
            write_keep(&write->converted, NULL);
 }
@@ -32,7 +31,8 @@ bool custom_live(struct api_request *request, const struct resource_path *path, 
         return true;
     if (!find_current(request->write))
         return false;
-    json_t *current = json_deep_copy(request->write->converted);
+    (void)write_keep(stored, model_json_copy(*stored));
+    json_t *current = model_json_copy(request->write->converted);
     if (path->kind->custom->has_status)
         (void)json_object_del(current, "status");
     /* An apply would attribute a new default to the original applier, and conflict with it. */
@@ -116,8 +116,7 @@ static void add_records(struct api *api, const struct resource_path *path, const
 static bool set_body(struct api_request *request, const json_t *body, struct model_object *object)
 {
     struct error error = ERROR_INIT;
-    mem_free(object->canonical);
-    object->canonical = model_dump_generated(body, &object->size_bytes);
+    model_object_set(object, body);
     const size_t managed_bytes =
         json_dumpb(field_at(body, "metadata.managedFields"), NULL, 0, JSON_COMPACT);
     if (object->size_bytes <= MODEL_OBJECT_BYTES_MAX + managed_bytes &&

@@ -20,11 +20,6 @@ static struct bytes object_body(struct api *api, const char *key)
     return core_object(api->host.core, key, &object) ? object.body : (struct bytes){.data = NULL};
 }
 
-static struct bytes body_of(const struct model_object *object)
-{
-    return (struct bytes){(const uint8_t *)object->canonical, object->size_bytes};
-}
-
 /* ---- Automatic rollbacks */
 
 static bool is_annotated(struct bytes body, const char *name, const char *value)
@@ -51,7 +46,7 @@ static bool restoring_is_allowed(const struct rollbacks *rollbacks,
 {
     struct api_request *request = rollbacks->request;
     struct model_object restored = {.key = rollbacks->deployment->key};
-    json_auto_t *json = model_body_parse(body_of(rollbacks->deployment));
+    json_auto_t *json = model_body_parse(model_object_body(rollbacks->deployment));
     json_auto_t *old = model_body_parse(revision->body);
     struct buf warnings = request->response.headers, text = BUF_INIT;
     (void)json_object_set_new(json_object_get(json, "spec"), "template",
@@ -103,7 +98,7 @@ static bool rollbacks_are_allowed(struct api_request *request, const char *key,
         .request = request, .key = key, .deployment = object, .allowed = true};
     const struct model_kind_info *revisions = model_kind_info(object->key.kind)->revisions;
     if (revisions == NULL || !model_kind_is_workload(revisions) ||
-        !is_annotated(body_of(object), MODEL_ANNOTATION_UNDO, "true") ||
+        !is_annotated(model_object_body(object), MODEL_ANNOTATION_UNDO, "true") ||
         (!changes_pods &&
          is_annotated(object_body(request->api, key), MODEL_ANNOTATION_UNDO, "true")))
         return true;

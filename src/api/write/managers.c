@@ -11,7 +11,6 @@
 #include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "request/failures.h"
 #include "write.h"
 
@@ -149,11 +148,10 @@ static bool record(struct api_request *request, const struct resource_path *path
 {
     json_auto_t *managed = NULL;
     write.kind = path->kind;
-    write.after = model_stored_parse(object->canonical, object->size_bytes);
+    write.after = model_object_tree(object);
     bool resolved = managers_compute(request, path, &write, &managed);
     if (resolved)
         model_object_set_managed(object, managed);
-    json_decref(write.after);
     return resolved;
 }
 
@@ -163,28 +161,25 @@ static bool shows_computed_fields(const struct api_kind *kind)
     return kind->complete != NULL || (kind->enrich != NULL && !kind->enriches_only_implicit);
 }
 
-static bool managed_update(struct api_request *request, const struct resource_path *path,
-                           const json_t *body, struct model_object *object)
+static bool managed_update(struct write *write, struct model_object *object)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *live = object_stored(request->api, model_key_format(&object->key, key));
-    if (!custom_live(request, path, &live))
+    json_auto_t *live = json_incref(write_stored(write));
+    if (!custom_live(write->request, &write->path, &live))
         return false;
-    json_auto_t *shown =
-        path->name != NULL && (live == NULL || shows_computed_fields(api_kind(path->kind)))
-            ? object_find(request->api, path)
-            : NULL;
-    const bool is_recorded =
-        record(request, path,
-               (struct model_managed_write){.live = live, .request = body, .shown = shown}, object);
-    return is_recorded;
+    json_t *shown = live == NULL || shows_computed_fields(api_kind(write->path.kind))
+                        ? write_shown(write)
+                        : NULL;
+    return record(
+        write->request, &write->path,
+        (struct model_managed_write){.live = live, .request = write->document, .shown = shown},
+        object);
 }
 
 bool managed_record(struct write *write, struct model_object *object)
 {
     struct author author;
     if (write->config == NULL)
-        return managed_update(write->request, &write->path, write->document, object);
+        return managed_update(write, object);
     author_init(write->request, &write->path, &author);
     return model_apply_is_unlisted(write->live, &author.writer) ||
            record(write->request, &write->path,

@@ -12,7 +12,6 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
-#include "model/validation/canonical.h"
 #include "quarantine.h"
 #include "scale_basis.h"
 #include "strategies/strategies.h"
@@ -63,12 +62,9 @@ static bool add_server_record(struct write *write)
     const struct strategy *strategy = strategy_of(write->path.kind);
     if (strategy->record == NULL)
         return true;
-    json_auto_t *json =
-        model_body_parse((struct bytes){(const uint8_t *)object->canonical, object->size_bytes});
-    if (strategy->record(write->request, object, json)) {
-        mem_free(object->canonical);
-        object->canonical = model_dump_generated(json, &object->size_bytes);
-    }
+    json_auto_t *json = model_body_parse(model_object_body(object));
+    if (strategy->record(write->request, object, json))
+        model_object_set(object, json);
     return true;
 }
 
@@ -82,8 +78,7 @@ static bool finish_object(struct write *write)
 
 static bool set_body(struct write *write)
 {
-    write->core_request.body =
-        (struct bytes){(const uint8_t *)write->object.canonical, write->object.size_bytes};
+    write->core_request.body = model_object_body(&write->object);
     return true;
 }
 
@@ -158,13 +153,15 @@ static bool validate_update(struct write *write)
     }
     if (kind->check_update == NULL)
         return true;
-    json_auto_t *opened = kind->sealed ? present_body(request->api, &current) : NULL;
-    char *text = opened != NULL ? model_dump_generated(opened, &current.body.size_bytes) : NULL;
-    if (text != NULL)
-        current.body.data = (const uint8_t *)text;
-    const bool allowed = write_may_update(request, current.body, write->core_request.body);
-    mem_free(text);
-    return allowed;
+    if (kind->standalone)
+        return write_may_update(request, current.body, write->core_request.body);
+    struct model_issues issues = {.items = NULL};
+    const bool is_valid = model_check_update_trees(write_stored(write),
+                                                   model_object_tree(&write->object), &issues) == 0;
+    if (!is_valid)
+        respond_issues(request, 422, "Invalid", &issues);
+    model_issues_fini(&issues);
+    return is_valid;
 }
 
 static bool admit(struct write *write)

@@ -61,7 +61,7 @@ static struct bytes workload_of(struct api *api, const struct pod_target *target
 static bool spec_update_is_allowed(struct api_request *request, const char *key,
                                    struct bytes before, const struct model_object *after)
 {
-    const struct bytes body = {(const uint8_t *)after->canonical, after->size_bytes};
+    const struct bytes body = model_object_body(after);
     if (slice_equal(slice_member(before, "spec"), slice_member(body, "spec")) &&
         slice_equal(slice_member(slice_from_member(before, "metadata"), "annotations"),
                     slice_member(slice_from_member(body, "metadata"), "annotations")))

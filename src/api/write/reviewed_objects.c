@@ -54,7 +54,7 @@ static bool find_old(struct write *write)
     if (path->name == NULL)
         return true;
     if (write_keep(&write->current,
-                   in_request_version(write->request, object_find(write->api, path))))
+                   in_request_version(write->request, model_json_copy(write_shown(write)))))
         return is_current(write, write->current);
     return verb == CORE_APPLY || (verb == CORE_REPLACE && path->kind->unreplicated) ||
            write_lacks_object(write);
@@ -108,12 +108,12 @@ static bool record_managers(struct write *write, const json_t *decoded)
         "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink"};
     const struct resource_path *path = &write->path;
     struct model_object object = {.canonical = NULL};
-    json_auto_t *body = json_deep_copy(decoded);
+    json_auto_t *body = model_json_copy(decoded);
     for (size_t i = 0; i < sizeof(server_fields) / sizeof(server_fields[0]); i++)
         copy_metadata(NULL, server_fields[i], body);
     if (!path->kind->is_custom || status_is_writable(path->kind))
         (void)json_object_del(body, "status");
-    defaults_match(write->api, path, body);
+    defaults_match(path->kind, write_stored(write), body);
     /* A canonical object has a name, which a mutation may still supply. */
     if (!json_is_object(json_object_get(body, "metadata")))
         (void)json_object_set_new(body, "metadata", json_object());
@@ -123,8 +123,10 @@ static bool record_managers(struct write *write, const json_t *decoded)
                        path->name != NULL ? path->name : "(new)");
     object.canonical = model_dump_generated(body, &object.size_bytes);
     const bool resolved = managed_record(write, &object);
-    json_auto_t *recorded = model_stored_parse(object.canonical, object.size_bytes);
-    (void)write_keep(&write->managers, json_incref(field_at(recorded, "metadata.managedFields")));
+    (void)write_keep(
+        &write->managers,
+        slice_parse(slice_member(slice_from_member(model_object_body(&object), "metadata"),
+                                 "managedFields")));
     model_object_fini(&object);
     return resolved;
 }
@@ -132,7 +134,8 @@ static bool record_managers(struct write *write, const json_t *decoded)
 static void add_status(const struct model_kind_info *kind, const json_t *old, json_t *object)
 {
     if (old != NULL) {
-        (void)json_object_set_new(object, "status", json_deep_copy(json_object_get(old, "status")));
+        (void)json_object_set_new(object, "status",
+                                  model_json_copy(json_object_get(old, "status")));
     } else if (!kind->is_custom) {
         (void)json_object_set_new(object, "status", json_object());
         model_status_normalize(kind->api_version, kind->name, object);

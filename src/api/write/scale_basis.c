@@ -2,13 +2,11 @@
 
 #include <string.h>
 
-#include "base/memory.h"
 #include "base/minmax.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/scale_decision.h"
-#include "model/validation/canonical.h"
 
 /* Returns true if the client asks for another count than the one that it can read. */
 static bool chooses_count(const struct write *write, struct bytes decision, struct bytes before,
@@ -30,7 +28,7 @@ static bool chooses_count(const struct write *write, struct bytes decision, stru
 bool scale_basis_record(struct write *write)
 {
     struct model_object *object = &write->object;
-    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes after = model_object_body(object);
     struct store_object stored = {.key = NULL};
     if (!write->path.kind->scalable || write->path.kind->is_custom)
         return true;
@@ -49,7 +47,6 @@ bool scale_basis_record(struct write *write)
         return true;
     json_auto_t *json = model_body_parse(after);
     (void)json_object_set_new(json, "shoal", json_pack("{s:I}", "basis", (json_int_t)basis));
-    mem_free(object->canonical);
-    object->canonical = model_dump_generated(json, &object->size_bytes);
+    model_object_set(object, json);
     return true;
 }

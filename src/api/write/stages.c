@@ -4,10 +4,9 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/state_table.h"
 #include "model/encoding/json_writer.h"
-#include "model/validation/canonical.h"
 #include "shoal/coordinator.h"
 
 #define TO(state) STATE_BIT(WRITE_##state)
@@ -39,6 +38,7 @@ static const struct state_row write_states[] = {
      &(write)->unmutated,                                                                          \
      &(write)->managers,                                                                           \
      &(write)->draft,                                                                              \
+     &(write)->object.tree,                                                                        \
      &(write)->status.config,                                                                      \
      &(write)->status.shown,                                                                       \
      &(write)->status.stored,                                                                      \
@@ -56,10 +56,8 @@ bool write_keep(json_t **member, json_t *value)
 
 void write_set_body(struct write *write, const json_t *json)
 {
-    size_t size_bytes = 0;
-    MEM_AUTO char *text = model_dump_generated(json, &size_bytes);
     buf_clear(&write->text);
-    buf_append(&write->text, text, size_bytes);
+    model_json_write_sorted(json, &write->text);
     write->core_request.body = bytes_of_buf(&write->text);
 }
 
@@ -168,6 +166,8 @@ enum write_need write_step(struct write *write)
     write->need = WRITE_NEEDS_NOTHING;
     for (const struct write_stage *stage = write->position.stage; run_stage(write, stage);)
         stage = write->next;
+    (void)write_keep(&write->stored, NULL);
+    (void)write_keep(&write->shown, NULL);
     if (write->need == WRITE_NEEDS_NOTHING) {
         STATE_SET(write_states, write->state, WRITE_FINISHED);
         return WRITE_NEEDS_NOTHING;

@@ -92,6 +92,9 @@ struct write {
     const struct write_outcome *outcome; /* Set only for the step that follows a commit. */
     struct write_digest facts;           /* What the write had read when it began to wait. */
 
+    /* These last for one step; see `write_stored` and `write_shown`. */
+    json_t *stored, *shown;
+
     /* These last as long as the write. */
     uint64_t seed;   /* For generated names and UIDs, which must not change once reviewed. */
     json_t *answers; /* By the digest of their question. */
@@ -155,6 +158,10 @@ bool write_fetches(struct write *write);
 bool write_lacks_object(struct write *write);
 /* Gets the key of the object in the URL. Returns false if there is none, or it is invalid. */
 bool write_path_key(const struct write *write, struct model_key *ret_key);
+/* Return `object_stored` and `object_find` of the object in the URL, or NULL. A step parses it only
+ * once, so the results are borrowed and read-only, and must not be used after a side effect. */
+json_t *write_stored(struct write *write);
+json_t *write_shown(struct write *write);
 /* Replaces one of the write's values, and takes ownership of `value`. Returns false for NULL. */
 bool write_keep(json_t **member, json_t *value);
 /* Makes a canonical dump of `json` the body to commit. */

@@ -233,13 +233,12 @@ static bool seal_body(struct write *write)
     return result >= 0;
 }
 
-static long current_revision(const struct write *write)
+static long current_revision(struct write *write)
 {
     if (write->path.name == NULL || write->path.kind->revisions == NULL ||
         !model_kind_is_workload(write->path.kind->revisions))
         return 0;
-    json_auto_t *current = object_find(write->api, &write->path);
-    return model_revision_of(current);
+    return model_revision_of(write_shown(write));
 }
 
 /* Records the version on which the write is based, and what the response must know about it. */

@@ -10,6 +10,7 @@
 #include "field_validation.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/pod/mirror.h"
 #include "model/pod/scheduling.h"
 #include "model/pod/sizes.h"
@@ -113,16 +114,11 @@ static void note_name(struct api_request *request, const json_t *json)
 }
 
 /* Returns true if the stored object breaks a rule that is newer than the object. */
-static bool is_exempt_from_ratchet(struct api *api, const struct resource_path *path)
+static bool is_exempt_from_ratchet(struct write *write)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct model_object object;
     struct model_issues issues;
-    json_auto_t *stored =
-        path->name != NULL && model_key_of(&key, path->kind, path->namespace_name, path->name)
-            ? object_stored(api, model_key_format(&key, text))
-            : NULL;
+    json_auto_t *stored = model_json_copy(write_stored(write));
     if (stored == NULL)
         return false;
     if (model_load_json_as(stored, NULL, MODEL_UNKNOWN_DROPPED, &object, &issues) == 0)
@@ -146,8 +142,8 @@ static bool load(struct api_request *request, const struct resource_path *path, 
     bool loaded =
         (path->kind->is_custom
              ? custom_load(request, path, json, unknown, ret_object, ret_issues)
-             : model_load_json_as(json, namespace_name, unknown, ret_object, ret_issues)) == 0;
-    if (!model_issues_have_ratcheted(ret_issues) || is_exempt_from_ratchet(request->api, path))
+             : model_load_json_tree(json, namespace_name, unknown, ret_object, ret_issues)) == 0;
+    if (!model_issues_have_ratcheted(ret_issues) || is_exempt_from_ratchet(request->write))
         return loaded;
     model_issues_ratchet(ret_issues);
     if (loaded)
@@ -161,14 +157,14 @@ bool write_validate(struct write *write)
     const struct resource_path *path = &write->path;
     struct model_issues issues;
     enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
-    json_t *json = json_deep_copy(write->document);
+    json_t *json = model_json_copy(write->document);
     ASSERT(write->state == WRITE_VALIDATING && !write->has_object);
     (void)write_keep(&write->draft, json);
     write_complete(write, json);
     note_name(request, json);
     if (!field_validation_parse(write, &unknown) || !write_matches_url(write, json))
         return false;
-    defaults_match(write->api, path, json);
+    defaults_match(path->kind, write_stored(write), json);
     if (strategy_of(path->kind)->choose != NULL &&
         !strategy_of(path->kind)->choose(request, path, json))
         return false;

@@ -8,6 +8,7 @@
 #include "lookup/lookup.h"
 #include "managers.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/scale_decision.h"
 #include "model/patch/patch.h"
 #include "pods/pod_defaults.h"
@@ -69,13 +70,6 @@ bool write_read_options(struct write *write)
            write_begin(write->request, write->path.kind, &write->core_request);
 }
 
-static bool object_exists(struct api *api, const struct resource_path *path)
-{
-    json_t *found = object_find(api, path);
-    json_decref(found);
-    return found != NULL;
-}
-
 /* Returns true if a PUT creates the object when it does not exist, as it does for these kinds in
  * Kubernetes. A client that names a version or a UID expects an existing object. */
 static bool creates_on_update(const struct model_kind_info *kind, const json_t *json)
@@ -91,15 +85,15 @@ static bool creates_on_update(const struct model_kind_info *kind, const json_t *
 }
 
 /* Sends an error response and returns false for a replacement that lacks a required version. */
-static bool has_needed_version(struct api_request *request, const struct resource_path *path,
-                               const json_t *json)
+static bool has_needed_version(struct write *write)
 {
+    const struct resource_path *path = &write->path;
     if (!api_kind(path->kind)->needs_version || path->name == NULL ||
-        field_text(json, "metadata.resourceVersion")[0] != '\0' ||
-        !object_exists(request->api, path))
+        field_text(write->document, "metadata.resourceVersion")[0] != '\0' ||
+        write_shown(write) == NULL)
         return true;
-    respond_invalid_field(request, path->kind->plural, path->name, "metadata.resourceVersion",
-                          "must be specified for an update");
+    respond_invalid_field(write->request, path->kind->plural, path->name,
+                          "metadata.resourceVersion", "must be specified for an update");
     return false;
 }
 
@@ -123,13 +117,12 @@ static bool read_object(struct write *write)
     struct api_request *request = write->request;
     const struct resource_path *path = &write->path;
     if (!write_keep(&write->document, body_document(request)) ||
-        !has_own_kind(request, path->kind, write->document) ||
-        !has_needed_version(request, path, write->document) ||
+        !has_own_kind(request, path->kind, write->document) || !has_needed_version(write) ||
         !status_is_unchanged(request, path, write->document))
         return false;
     if (path->name == NULL)
         write->core_request.verb = CORE_CREATE;
-    else if (creates_on_update(path->kind, write->document) && !object_exists(write->api, path))
+    else if (creates_on_update(path->kind, write->document) && write_shown(write) == NULL)
         write->core_request.verb = CORE_APPLY;
     computed_fields_remove(write->api, path, write->document);
     return write_document(write);
@@ -147,10 +140,11 @@ void write_object(struct api_request *request)
 
 /* ---- Patches */
 
-static json_t *present_current(struct api_request *request, const struct model_kind_info *kind,
-                               const struct store_object *object)
+static json_t *present_current(struct write *write, const struct store_object *object)
 {
-    json_t *json = present_object(request->api, object, kind);
+    struct api_request *request = write->request;
+    const struct model_kind_info *kind = write->path.kind;
+    json_t *json = present_parsed(write->api, object, kind, model_json_copy(write_stored(write)));
     if (conversion_require(request, kind, &json))
         return view_in_version(view_old_version(request, kind), json);
     json_decref(json);
@@ -166,7 +160,7 @@ json_t *write_current(struct write *write)
     struct store_object object;
     const bool has_key = write_path_key(write, &key);
     if (has_key && core_raw_object(write->api->host.core, model_key_format(&key, text), &object))
-        return present_current(request, path->kind, &object);
+        return present_current(write, &object);
     json_t *unstored = has_key && api_kind(path->kind)->unstored != NULL
                            ? api_kind(path->kind)->unstored(request->api, &key)
                            : NULL;

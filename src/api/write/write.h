@@ -82,7 +82,7 @@ bool namespace_admit(struct api_request *request, const struct model_object *nam
 
 /* ---- custom_objects.c */
 /* These two return like `conversion_require`, and do nothing for a built-in kind. The first gives
- * `*stored`, a result of `object_stored`, the form in which field managers compare it. The second
+ * `*stored`, a result of `write_stored`, the form in which field managers compare it. The second
  * turns a result of `custom_load` into the body to store. */
 bool custom_live(struct api_request *request, const struct resource_path *path, json_t **stored);
 /* The `choose` hook of custom objects. */

@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "model/encoding/json_parser.h"
 #include "model/schema/limits.h"
 #include "structural.h"
 
@@ -101,7 +102,7 @@ static json_t *default_for(const json_t *schema, const json_t *value, struct all
     json_t *given = json_object_get(schema, "default");
     if (given != NULL)
         charge(allowance, given);
-    return json_deep_copy(given);
+    return model_json_copy(given);
 }
 
 static void add_defaults(const json_t *schema, json_t *value, struct allowance *allowance);

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "schema/tables.h"
 #include "structural.h"
 
@@ -84,14 +85,14 @@ static int accept_object(const json_t *original, const char *api_version, json_t
     for (size_t i = 0; i < MODEL_COUNT(fixed); i++)
         if (expect(converted, fixed[i], field_text(original, fixed[i]), error) < 0)
             return -1;
-    json_t *metadata = json_deep_copy(json_object_get(original, "metadata"));
+    json_t *metadata = model_json_copy(json_object_get(original, "metadata"));
     int result = take_map(metadata, given, "labels", error);
     if (result == 0)
         result = take_map(metadata, given, "annotations", error);
     (void)json_object_set_new(converted, "metadata", metadata);
     (void)json_object_del(converted, "shoal");
     (void)json_object_set_new(converted, "shoal",
-                              json_deep_copy(json_object_get(original, "shoal")));
+                              model_json_copy(json_object_get(original, "shoal")));
     return result;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "model/encoding/json_parser.h"
 #include "pattern.h"
 #include "rules.h"
 
@@ -291,7 +292,7 @@ static void check_default(struct walk *walk, const json_t *schema, const struct 
     const size_t errors_before = walk->checker->errors_count;
     if (given == NULL || *walk->steps_left < 0)
         return;
-    json_auto_t *value = model_json_require(json_deep_copy(given));
+    json_auto_t *value = model_json_require(model_json_copy(given));
     structural_prune(NULL, schema, false, value, path);
     if (!json_equal(value, given))
         REPORT(walk, path, INVALID, "must not have unknown fields");

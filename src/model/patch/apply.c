@@ -70,7 +70,7 @@ static json_t *merge_value(json_t *live, json_t *config, const struct model_sche
     if (kind == FIELDS_LIST && json_is_array(live))
         return merge_items(live, config, field);
     if (kind != FIELDS_MAP || !json_is_object(live))
-        return model_json_require(json_deep_copy(config));
+        return model_json_require(model_json_copy(config));
     merge_members(live, config, field);
     return json_incref(live);
 }

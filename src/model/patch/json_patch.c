@@ -154,7 +154,7 @@ static json_t *copy_from(struct patching *patching, const char *from)
                         MODEL_PATCH_COPIED_BYTES_MAX);
         return NULL;
     }
-    return model_json_require(json_deep_copy(source));
+    return model_json_require(model_json_copy(source));
 }
 
 static int move(struct patching *patching, const char *from, const char *path)
@@ -191,7 +191,7 @@ static int apply(struct patching *patching, const json_t *operation)
     if (value == NULL)
         value = json_null();
     if (adds || replaces)
-        return put(patching, path, model_json_require(json_deep_copy(value)), replaces);
+        return put(patching, path, model_json_require(model_json_copy(value)), replaces);
     if (strcmp(op, "test") == 0)
         return test(patching, path, value);
     if (strcmp(op, "remove") == 0)

@@ -248,7 +248,7 @@ static int merge_value(struct merging *merging, json_t *object, const json_t *pa
         }
         return merge_list(merging, current, value, order_of(patch, field), field);
     }
-    model_json_put(object, key, model_json_require(json_deep_copy(value)));
+    model_json_put(object, key, model_json_require(model_json_copy(value)));
     return 0;
 }
 

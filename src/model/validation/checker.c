@@ -220,7 +220,7 @@ static json_t *default_json(const struct model_schema_field *field)
     bool text = field->type == MODEL_TYPE_STRING || (field->type == MODEL_TYPE_INT_OR_STRING &&
                                                      strchr(field->default_value, '%') != NULL);
     return model_json_require(text ? json_string(field->default_value)
-                                   : json_loads(field->default_value, JSON_DECODE_ANY, NULL));
+                                   : model_json_parse(field->default_value, SIZE_MAX));
 }
 
 static bool equals_default(const struct model_schema_field *field, const json_t *json)
@@ -235,7 +235,7 @@ static bool equals_harmless(const struct model_schema_field *field, json_t *json
 {
     if (field->harmless == NULL)
         return false;
-    json_auto_t *harmless = model_json_require(json_loads(field->harmless, JSON_DECODE_ANY, NULL));
+    json_auto_t *harmless = model_json_require(model_json_parse(field->harmless, SIZE_MAX));
     return json_equal(harmless, json);
 }
 
@@ -248,7 +248,7 @@ static json_t *copy_opaque(struct model_checker *checker, const struct model_sch
     (void)model_measure(json, 0, values_max(checker), &count, &ignored);
     if (!check_size(checker, field, json, path) || !count_values(checker, count, path))
         return NULL;
-    return json_deep_copy(json);
+    return model_json_copy(json);
 }
 
 static bool keeps_explicit(const struct model_checker *checker,
@@ -267,7 +267,7 @@ static json_t *check_unsupported(struct model_checker *checker,
     if (keeps_explicit(checker, field) &&
         (equals_default(field, json) || equals_harmless(field, json) ||
          (field->type == MODEL_TYPE_BOOL && json_is_false(json))))
-        return json_deep_copy(json);
+        return model_json_copy(json);
     if (field->support == MODEL_SERVER || equals_default(field, json) ||
         (is_zero(json) && !field->keep_zero))
         return NULL;
@@ -424,7 +424,9 @@ static void add_missing(struct model_checker *checker, json_t *json, json_t *obj
     const struct model_schema_object *schema = checker->frame->schema;
     for (size_t i = 0; i < schema->fields_count; i++) {
         const struct model_schema_field *field = &schema->fields[i];
-        if (field->support != MODEL_SUPPORTED || json_object_get(object, field->name) != NULL)
+        if (field->support != MODEL_SUPPORTED ||
+            (!field->required && field->default_value == NULL) ||
+            json_object_get(object, field->name) != NULL)
             continue;
         const struct model_path *at = MODEL_PATH_KEY(path, field->name);
         if (field->required && json_object_get(json, field->name) == NULL) {

@@ -37,6 +37,7 @@ struct model_checker {
     enum model_kind kind;
     bool is_legacy_version; /* The document was written in its kind's `legacy_version`. */
     enum model_unknown unknown;
+    bool keeps_tree; /* See `model_load_json_tree`. */
     bool is_minimal; /* See `model_load_json_minimal`. */
     /* The object being validated; used to suggest where a misplaced field belongs. */
     const struct model_check_frame *frame;

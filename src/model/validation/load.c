@@ -166,7 +166,7 @@ void model_check_finish_object(struct model_checker *checker, const struct model
         mem_free(object_out.canonical);
         return;
     }
-    if (info->pod_keys != NULL)
+    if (info->pod_keys != NULL && !checker->is_minimal)
         model_check_processes(checker, &object_out);
     if (checker->errors_count > 0) {
         mem_free(object_out.canonical);
@@ -175,6 +175,7 @@ void model_check_finish_object(struct model_checker *checker, const struct model
     if (checker->documents != NULL)
         object_out.position =
             model_documents_locate(checker->documents, checker->document, MODEL_PATH_ROOT);
+    object_out.tree = checker->keeps_tree ? json_incref(object) : NULL;
     *ret_object = object_out;
 }
 
@@ -247,8 +248,10 @@ int model_load_json(json_t *json, const char *namespace_default, struct model_ob
                               ret_issues);
 }
 
+enum load_form { LOAD_TEXT, LOAD_TREE, LOAD_MINIMAL };
+
 static int load_json(json_t *json, const char *namespace_default, enum model_unknown unknown,
-                     bool is_minimal, struct model_object *ret_object,
+                     enum load_form form, struct model_object *ret_object,
                      struct model_issues *ret_issues)
 {
     model_json_prepare();
@@ -256,7 +259,8 @@ static int load_json(json_t *json, const char *namespace_default, enum model_unk
     struct model_checker checker;
     model_checker_init(&checker, NULL, NULL, 0, ret_issues);
     checker.unknown = unknown;
-    checker.is_minimal = is_minimal;
+    checker.is_minimal = form == LOAD_MINIMAL;
+    checker.keeps_tree = form == LOAD_TREE;
     struct model_object object;
     if (!check_document(&checker, json,
                         namespace_default != NULL ? namespace_default : MODEL_NAMESPACE_DEFAULT,
@@ -269,15 +273,21 @@ static int load_json(json_t *json, const char *namespace_default, enum model_unk
 int model_load_json_as(json_t *json, const char *namespace_default, enum model_unknown unknown,
                        struct model_object *ret_object, struct model_issues *ret_issues)
 {
-    return load_json(json, namespace_default, unknown, false, ret_object, ret_issues);
+    return load_json(json, namespace_default, unknown, LOAD_TEXT, ret_object, ret_issues);
+}
+
+int model_load_json_tree(json_t *json, const char *namespace_default, enum model_unknown unknown,
+                         struct model_object *ret_object, struct model_issues *ret_issues)
+{
+    return load_json(json, namespace_default, unknown, LOAD_TREE, ret_object, ret_issues);
 }
 
 int model_load_json_minimal(json_t *json, const char *namespace_default,
                             struct model_object *ret_object)
 {
     struct model_issues issues;
-    int result =
-        load_json(json, namespace_default, MODEL_UNKNOWN_DROPPED, true, ret_object, &issues);
+    int result = load_json(json, namespace_default, MODEL_UNKNOWN_DROPPED, LOAD_MINIMAL, ret_object,
+                           &issues);
     model_issues_fini(&issues);
     return result;
 }
@@ -397,8 +407,22 @@ int model_load(const void *text, size_t size_bytes, const char *namespace_defaul
     return -1;
 }
 
+json_t *model_object_tree(struct model_object *object)
+{
+    if (object->tree == NULL)
+        object->tree = model_body_parse(model_object_body(object));
+    return object->tree;
+}
+
+void model_object_set(struct model_object *object, const json_t *json)
+{
+    mem_free(object->canonical);
+    object->canonical = model_json_dump(json, &object->size_bytes);
+}
+
 void model_object_fini(struct model_object *object)
 {
+    json_decref(object->tree);
     json_decref(object->source);
     mem_free(object->canonical);
     *object = (struct model_object){.canonical = NULL};

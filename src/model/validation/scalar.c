@@ -337,5 +337,5 @@ json_t *model_check_scalar(struct model_checker *checker, const struct model_sch
     case MODEL_TYPE_OBJECT:
         break;
     }
-    return json_deep_copy(json);
+    return model_json_copy(json);
 }

@@ -7,9 +7,14 @@
 int model_check_update(struct bytes canonical_old, struct bytes canonical_new,
                        struct model_issues *issues)
 {
-    model_json_prepare();
+
     json_auto_t *before = slice_parse_hollow(canonical_old, true);
     json_auto_t *after = slice_parse_hollow(canonical_new, true);
+    return model_check_update_trees(before, after, issues);
+}
+
+int model_check_update_trees(json_t *before, json_t *after, struct model_issues *issues)
+{
     ASSERT(after != NULL);
     struct model_checker checker;
     model_checker_init(&checker, NULL, NULL, 0, issues);

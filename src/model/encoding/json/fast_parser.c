@@ -288,12 +288,11 @@ static json_t *take_value(struct parser *parser, const struct place *place)
     if (++parser->values_count > parser->values_max &&
         !exceed(parser, "has", parser->values_max, "values"))
         return NULL;
-    parser->at += first == '"' || first == '{' || first == '[';
-    if (first == '"')
+    if (take(parser, '"'))
         return take_text(parser, &text)
                    ? json_stringn_nocheck((const char *)text.data, text.size_bytes)
                    : NULL;
-    if (first == '{' || first == '[') {
+    if (take(parser, '{') || take(parser, '[')) {
         json_t *collection = first == '{' ? json_object() : json_array();
         if (take_items(parser, collection, place))
             return collection;

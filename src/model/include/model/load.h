@@ -82,6 +82,7 @@ struct model_object {
     size_t size_bytes;
     struct model_position position;
     json_t *source; /* The original document; NULL if not loaded from a file. */
+    json_t *tree;   /* NULL until `model_object_tree` or `model_load_json_tree` sets it. */
 };
 
 struct model_objects {
@@ -90,6 +91,15 @@ struct model_objects {
     size_t capacity;
 };
 
+static inline struct bytes model_object_body(const struct model_object *object)
+{
+    return (struct bytes){(const uint8_t *)object->canonical, object->size_bytes};
+}
+/* Returns the object as a borrowed, read-only tree. It may lack what the server has recorded since
+ * validation, such as the field managers. */
+json_t *model_object_tree(struct model_object *object);
+/* Replaces the object's text with a canonical dump of `json`, which is not validated. */
+void model_object_set(struct model_object *object, const json_t *json);
 void model_object_fini(struct model_object *object);
 void model_objects_fini(struct model_objects *objects);
 
@@ -115,8 +125,11 @@ enum model_unknown {
 };
 int model_load_json_as(json_t *json, const char *namespace_default, enum model_unknown unknown,
                        struct model_object *ret_object, struct model_issues *ret_issues);
+/* The same, but keeps the tree that validation has built, which saves parsing the result. */
+int model_load_json_tree(json_t *json, const char *namespace_default, enum model_unknown unknown,
+                         struct model_object *ret_object, struct model_issues *ret_issues);
 /* Like `model_load_json`, but drops the values that mean the same as unset, such as `privileged:
- * false`. In this form, a toleration always has an operator. */
+ * false`. In this form, a toleration always has an operator. `json` must be known to be valid. */
 int model_load_json_minimal(json_t *json, const char *namespace_default,
                             struct model_object *ret_object);
 
@@ -124,5 +137,7 @@ int model_load_json_minimal(json_t *json, const char *namespace_default,
  * (except images, added tolerations and the grace period). Returns 0, or -1 with issues added. */
 int model_check_update(struct bytes canonical_old, struct bytes canonical_new,
                        struct model_issues *issues);
+/* The same for trees. It modifies those of a Pod. */
+int model_check_update_trees(json_t *before, json_t *after, struct model_issues *issues);
 
 #endif
