@@ -82,20 +82,13 @@ bool admission_may_apply(struct api *api, unsigned phases,
 
 /* ---- What steps read */
 
-static bool add_version(void *context, const struct store_object *object)
-{
-    uint64_t *fingerprint = context;
-    *fingerprint = hash64_pair(hash64(object->key, strlen(object->key), *fingerprint),
-                               hash64_pair(object->version.hlc, object->version.node));
-    return true;
-}
-
 uint64_t admission_fingerprint(struct api *api, const struct model_kind_info *kind)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     uint64_t fingerprint = 0;
-    core_each_object(api->host.core, model_key_prefix(kind, NULL, prefix), add_version,
-                     &fingerprint);
+    CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(kind, NULL, prefix))
+        fingerprint = hash64_pair(hash64(object->key, strlen(object->key), fingerprint),
+                                  hash64_pair(object->version.hlc, object->version.node));
     return fingerprint;
 }
 

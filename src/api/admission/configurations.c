@@ -64,14 +64,13 @@ void webhooks_free(struct webhooks *webhooks)
 
 /* ---- Configurations */
 
-static bool add_webhooks(void *context, const struct store_object *object)
+static void add_webhooks(json_t *items, const struct store_object *object)
 {
     json_auto_t *configuration = model_body_parse(object->body);
     JSON_ARRAY_FOREACH (item, json_object_get(configuration, "webhooks")) {
         (void)json_object_set(item, "configuration", field_at(configuration, "metadata.name"));
-        (void)json_array_append(context, item);
+        (void)json_array_append(items, item);
     }
-    return true;
 }
 
 static struct statistics *statistics_of(const struct list *list, const json_t *webhook)
@@ -97,8 +96,8 @@ static struct list *refreshed(struct api *api, enum admission_phase phase)
     const struct list before = *list;
     list->fingerprint = fingerprint;
     list->items = json_array();
-    core_each_object(api->host.core, model_key_prefix(list->kind, NULL, prefix), add_webhooks,
-                     list->items);
+    CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(list->kind, NULL, prefix))
+        add_webhooks(list->items, object);
     list->statistics = MEM_NEW_ARRAY(struct statistics, json_array_size(list->items) + 1);
     for (size_t i = 0; i < json_array_size(list->items); i++) {
         struct statistics *earlier = statistics_of(&before, json_array_get(list->items, i));

@@ -8,37 +8,9 @@
 #include "plugins.h"
 #include "resource/resource.h"
 
-struct visit {
-    const struct model_kind_info *info;
-    json_t *document; /* The document to apply defaults to; NULL when checking. */
-    const struct model_object *checked;
-    json_t *object;              /* Parsed when the first LimitRange is found. */
-    struct model_issues *issues; /* Results of the check. */
-};
-
-static bool visit_range(void *context, const struct store_object *object)
-{
-    struct visit *visit = context;
-    if (visit->checked != NULL && visit->object == NULL)
-        visit->object = model_stored_parse(visit->checked->canonical, visit->checked->size_bytes);
-    json_auto_t *range = model_stored_parse(object->body.data, object->body.size_bytes);
-    if (visit->document != NULL)
-        model_limitrange_complete(range, visit->info, visit->document);
-    else
-        (void)model_limitrange_check(range, visit->object, visit->info, visit->issues);
-    return true;
-}
-
-static void visit_ranges(struct api *api, const char *namespace_name, struct visit *visit)
-{
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    core_each_object(api->host.core,
-                     model_key_prefix(&model_kind_limitrange, namespace_name, prefix), visit_range,
-                     visit);
-}
-
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json)
 {
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const char *namespace_name = path->namespace_name[0] != '\0'
                                      ? path->namespace_name
                                      : field_text(json, "metadata.namespace");
@@ -54,17 +26,27 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
         if (before != NULL)
             model_limitrange_keep(before, path->kind, json);
     }
-    visit_ranges(api, namespace_name[0] != '\0' ? namespace_name : MODEL_NAMESPACE_DEFAULT,
-                 &(struct visit){.info = path->kind, .document = json});
+    (void)model_key_prefix(&model_kind_limitrange,
+                           namespace_name[0] != '\0' ? namespace_name : MODEL_NAMESPACE_DEFAULT,
+                           prefix);
+    CORE_OBJECTS_FOREACH (stored, api->host.core, prefix) {
+        json_auto_t *range = model_body_parse(stored->body);
+        model_limitrange_complete(range, path->kind, json);
+    }
 }
 
 void limitranges_check(struct api *api, const struct model_object *object,
                        struct model_issues *issues)
 {
-    struct visit visit = {
-        .info = model_kind_info(object->key.kind), .checked = object, .issues = issues};
-    visit_ranges(api, object->key.namespace_name, &visit);
-    json_decref(visit.object);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *json = json_incref(object->tree);
+    (void)model_key_prefix(&model_kind_limitrange, object->key.namespace_name, prefix);
+    CORE_OBJECTS_FOREACH (stored, api->host.core, prefix) {
+        json_auto_t *range = model_body_parse(stored->body);
+        if (json == NULL)
+            json = model_body_parse(model_object_body(object));
+        (void)model_limitrange_check(range, json, model_kind_info(object->key.kind), issues);
+    }
 }
 
 bool limitranges_allow(struct api_request *request, const struct model_object *object)

@@ -20,27 +20,20 @@ static json_t *stored_spec(struct api *api, const struct model_kind_info *kind, 
     return slice_parse(slice_member(object.body, "spec"));
 }
 
-struct loading {
-    struct api *api;
-    json_t *policies; /* By name, so that bindings share them. */
-};
-
-static bool add_binding(void *context, const struct store_object *object)
+/* `policies` has them by name, so that bindings share them. */
+static void add_binding(struct api *api, json_t *policies, const struct store_object *object)
 {
-    const struct loading *loading = context;
     json_auto_t *spec = slice_parse(slice_member(object->body, "spec"));
     const char *name = field_text(spec, "policyName");
-    if (json_object_get(loading->policies, name) == NULL)
-        (void)json_object_set_new(
-            loading->policies, name,
-            stored_spec(loading->api, &model_kind_validatingadmissionpolicy, name));
-    json_t *policy = json_object_get(loading->policies, name);
+    if (json_object_get(policies, name) == NULL)
+        (void)json_object_set_new(policies, name,
+                                  stored_spec(api, &model_kind_validatingadmissionpolicy, name));
+    json_t *policy = json_object_get(policies, name);
     if (policy != NULL)
-        (void)json_array_append_new(loading->api->policy_bindings,
+        (void)json_array_append_new(api->policy_bindings,
                                     json_pack("{s:s, s:O, s:O}", "name",
                                               strrchr(object->key, '/') + 1, "spec", spec, "policy",
                                               policy));
-    return true;
 }
 
 json_t *policies_bindings(struct api *api)
@@ -52,12 +45,12 @@ json_t *policies_bindings(struct api *api)
                     admission_fingerprint(api, &model_kind_validatingadmissionpolicy));
     if (api->policy_bindings != NULL && fingerprint == api->policies_fingerprint)
         return api->policy_bindings;
-    struct loading loading = {api, json_object()};
+    json_auto_t *policies = json_object();
     json_decref(api->policy_bindings);
     api->policy_bindings = json_array();
     api->policies_fingerprint = fingerprint;
-    core_each_object(api->host.core, model_key_prefix(kind, NULL, prefix), add_binding, &loading);
-    json_decref(loading.policies);
+    CORE_OBJECTS_FOREACH (binding, api->host.core, model_key_prefix(kind, NULL, prefix))
+        add_binding(api, policies, binding);
     return api->policy_bindings;
 }
 

@@ -57,15 +57,15 @@ static bool is_api_port(struct write_check *check, const struct model_host_port 
 static void check_proxy_ports(struct write_check *check)
 {
     const struct services *services = core_services(check->core);
-    struct store_object stored;
-    if (check->is_by_owner || !core_object(check->core, check->key, &stored))
+    const struct store_object *stored = core_get(check->core, check->key);
+    if (check->is_by_owner || stored == NULL)
         return;
     for (size_t i = 0; i < 2 && check->reason.size_bytes == 0; i++) {
         const uint16_t port = services_ingress_ports(services)[i];
         const struct service *holder =
             port != 0 ? services_at_port(services, MODEL_PROTOCOL_TCP, port) : NULL;
         if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
-            stored.created_wall_ms <=
+            stored->created_wall_ms <=
                 service_port_request(holder, MODEL_PROTOCOL_TCP, port).wall_ms)
             buf_printf(&check->reason,
                        "the new class could take port %u from a Service of another namespace; "
@@ -95,11 +95,11 @@ static void check_ingress_class(struct write_check *check)
 
 static void check_gateway_object(struct write_check *check)
 {
-    struct store_object stored;
+    const struct store_object *stored = core_get(check->core, check->key);
     (void)core_services(check->core);
     if (core_gateway_allows(check->core, check->key, check->body, &check->reason) &&
-        core_object(check->core, check->key, &stored) &&
-        !slice_equal(slice_member(slice_from_member(stored.body, "spec"), "gatewayClassName"),
+        stored != NULL &&
+        !slice_equal(slice_member(slice_from_member(stored->body, "spec"), "gatewayClassName"),
                      slice_member(slice_from_member(check->body, "spec"), "gatewayClassName")))
         check_proxy_ports(check);
 }
@@ -269,14 +269,13 @@ static bool may_have_host_ports(struct bytes body)
 static void check_host_ports(struct write_check *check)
 {
     struct model_workload workload, stored = {.host_ports_count = 0};
-    struct store_object object;
+    const struct store_object *object = core_get(check->core, check->key);
     struct error ignored = ERROR_INIT;
     if (check->is_by_owner || !may_have_host_ports(check->body) ||
         model_workload_decode(check->body, &workload, &ignored) < 0)
         return;
-    bool is_stored = workload.host_ports_count > 0 &&
-                     core_object(check->core, check->key, &object) &&
-                     model_workload_decode(object.body, &stored, &ignored) == 0;
+    bool is_stored = workload.host_ports_count > 0 && object != NULL &&
+                     model_workload_decode(object->body, &stored, &ignored) == 0;
     for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++)
         check_host_port(check, &stored, &workload.host_ports[i]);
     if (is_stored)

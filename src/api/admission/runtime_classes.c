@@ -59,7 +59,7 @@ bool runtime_class_allows(struct api_request *request, const struct model_object
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
     struct bytes text = model_object_body(object);
     for (const char *const *key = kind->pod_keys; *key != NULL; key++)
-        text = slice_member(text, *key);
+        text = slice_from_member(text, *key);
     text = slice_member(text, "spec");
     if (slice_member(text, "runtimeClassName").size_bytes +
             slice_member(text, "overhead").size_bytes ==

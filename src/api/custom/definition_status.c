@@ -31,13 +31,12 @@ static json_t *stored_versions(struct api *api, const struct store_object *objec
                                const json_t *spec, uint64_t *ret_status_hlc)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object status = {.key = NULL};
-    const bool has_status = model_status_key_of(object->key, object->uid, key) &&
-                            core_object(api->host.core, key, &status);
-    *ret_status_hlc = has_status ? status.version.hlc : 0;
+    const struct store_object *status =
+        model_status_key_of(object->key, object->uid, key) ? core_get(api->host.core, key) : NULL;
+    *ret_status_hlc = status != NULL ? status->version.hlc : 0;
     const struct bytes source =
-        has_status && !model_custom_status_is_superseded(object->body, status.version.hlc)
-            ? slice_member(status.body, "status")
+        status != NULL && !model_custom_status_is_superseded(object->body, status->version.hlc)
+            ? slice_member(status->body, "status")
             : slice_member(object->body, "shoal");
     json_t *given = slice_parse(slice_member(source, "storedVersions")), *names = json_array();
     (void)json_array_extend(names, given);
@@ -49,8 +48,7 @@ static json_t *stored_versions(struct api *api, const struct store_object *objec
 
 /* The definition that a write replaces, and the one that it stores. */
 struct update {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object current;
+    const struct store_object *current;
     const struct model_definition *before;
     struct model_definition after;
 };
@@ -60,9 +58,9 @@ static bool update_init(struct api *api, const struct model_object *object, stru
 {
     const struct definition *known = definitions_find(api, object->key.name);
     update->before = known != NULL ? &known->model : NULL;
-    return known != NULL &&
-           core_object(api->host.core, model_key_format(&object->key, update->key),
-                       &update->current) &&
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    update->current = core_get(api->host.core, model_key_format(&object->key, key));
+    return known != NULL && update->current != NULL &&
            model_definition_init(model_object_body(object), &update->after);
 }
 
@@ -91,10 +89,10 @@ void definition_finish(struct api *api, struct model_object *object)
         return;
     const char *storage = update.after.storage->info.version;
     if (strcmp(storage, update.before->storage->info.version) == 0) {
-        insert_record(object, slice_member(update.current.body, "shoal"));
+        insert_record(object, slice_member(update.current->body, "shoal"));
     } else {
         buf_auto_t text = BUF_INIT;
-        json_t *names = stored_versions(api, &update.current, update.before->spec, &status_hlc);
+        json_t *names = stored_versions(api, update.current, update.before->spec, &status_hlc);
         json_auto_t *holder = json_pack("{s:{}}", "shoal");
         if (!json_list_has(names, storage))
             (void)json_array_append_new(names, json_string(storage));
@@ -131,39 +129,26 @@ static bool lists_all(struct api_request *request, const json_t *spec, const jso
     return true;
 }
 
-struct search {
-    struct api *api;
-    const struct model_definition *definition;
-    const char *key; /* Of an object in a version that the definition lacks, or NULL. */
-};
-
-static bool find_unreadable(void *context, const struct store_object *object)
-{
-    struct search *search = context;
-    if (!custom_is_stored_in(search->api, object, search->definition))
-        search->key = object->key;
-    return search->key == NULL;
-}
-
 /* Clients may edit status.storedVersions at will, so this also looks at the objects. Without a
  * webhook, an object of any version is readable. */
 static bool keeps_objects_readable(struct api_request *request, const struct update *update)
 {
-    struct search search = {.api = request->api, .definition = &update->after};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool removes = false;
     for (size_t i = 0; i < update->before->versions_count; i++)
         removes = removes || model_definition_api_version(
                                  &update->after, update->before->versions[i].api_version) == NULL;
-    if (removes && update->before->webhook != NULL)
-        core_each_object(search.api->host.core,
-                         model_key_prefix(&update->before->storage->info, NULL, prefix),
-                         find_unreadable, &search);
-    return search.key == NULL ||
-           reject(request, json_string("spec.versions"),
-                  json_sprintf("%s is still stored in a version that would be removed; write it "
-                               "again to migrate it",
-                               strchr(search.key, '/') + 1));
+    if (!removes || update->before->webhook == NULL)
+        return true;
+    CORE_OBJECTS_FOREACH (object, request->api->host.core,
+                          model_key_prefix(&update->before->storage->info, NULL, prefix))
+        if (!custom_is_stored_in(request->api, object, &update->after))
+            return reject(
+                request, json_string("spec.versions"),
+                json_sprintf("%s is still stored in a version that would be removed; write it "
+                             "again to migrate it",
+                             strchr(object->key, '/') + 1));
+    return true;
 }
 
 bool definition_admit(struct api_request *request, const struct model_object *object)
@@ -172,7 +157,7 @@ bool definition_admit(struct api_request *request, const struct model_object *ob
     if (request->method == HTTP1_POST || !update_init(request->api, object, &update))
         return true;
     json_auto_t *names =
-        stored_versions(request->api, &update.current, update.before->spec, &(uint64_t){0});
+        stored_versions(request->api, update.current, update.before->spec, &(uint64_t){0});
     const bool is_admitted =
         lists_all(request, update.after.spec, names) && keeps_objects_readable(request, &update);
     model_definition_fini(&update.after);

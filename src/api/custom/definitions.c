@@ -179,30 +179,18 @@ static struct definition *read_definition(struct definitions *definitions, struc
     return definition;
 }
 
-struct refresh {
-    struct api *api;
-    struct definition **before;
-    size_t before_count;
-};
-
-static bool add_stored(void *context, const struct store_object *object)
+/* `definition` is the one that had its name before, or NULL. */
+static void add_stored(struct definitions *definitions, struct definition *definition,
+                       const struct store_object *object)
 {
-    const struct refresh *refresh = context;
-    struct definitions *definitions = refresh->api->definitions;
-    struct definition *definition =
-        find_among(refresh->before, refresh->before_count, strrchr(object->key, '/') + 1);
     if (definition == NULL || definition->hlc != object->version.hlc ||
-        memcmp(definition->uid, object->uid, sizeof(object->uid)) != 0) {
-        core_enter(refresh->api->host.core, object->key);
+        memcmp(definition->uid, object->uid, sizeof(object->uid)) != 0)
         definition = read_definition(definitions, definition, object);
-        core_leave(refresh->api->host.core);
-    }
     if (definition != NULL) {
         definition->is_retired = false;
         MEM_GROW(definitions->current, definitions->current_count, definitions->current_capacity);
         definitions->current[definitions->current_count++] = definition;
     }
-    return true;
 }
 
 static int compare_served(const void *left, const void *right)
@@ -236,19 +224,21 @@ static void list_served(struct definitions *definitions)
 static struct definitions *refreshed(struct api *api)
 {
     struct definitions *definitions = api->definitions;
-    struct refresh refresh = {api, definitions->current, definitions->current_count};
+    struct definition **before = definitions->current;
+    const size_t before_count = definitions->current_count;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!definitions->is_stale)
         return definitions;
     definitions->is_stale = false;
     definitions->current = NULL;
     definitions->current_count = definitions->current_capacity = 0;
-    for (size_t i = 0; i < refresh.before_count; i++)
-        refresh.before[i]->is_retired = true;
-    core_each_object(api->host.core,
-                     model_key_prefix(&model_kind_customresourcedefinition, "", prefix), add_stored,
-                     &refresh);
-    mem_free(refresh.before);
+    for (size_t i = 0; i < before_count; i++)
+        before[i]->is_retired = true;
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_customresourcedefinition, "", prefix))
+        add_stored(definitions, find_among(before, before_count, strrchr(object->key, '/') + 1),
+                   object);
+    mem_free(before);
     assign_names(api);
     list_served(definitions);
     apiservices_note_definitions(api);
@@ -352,9 +342,8 @@ void definition_drop(const struct model_kind_info *kind)
 /* A request that outlives its definition uses the schema of the current one, if there is any. */
 static struct bytes body_of(struct api *api, const struct definition *definition)
 {
-    struct store_object object;
-    return core_object(api->host.core, definition->key, &object) ? object.body
-                                                                 : (struct bytes){.data = NULL};
+    const struct store_object *object = core_get(api->host.core, definition->key);
+    return object != NULL ? object->body : (struct bytes){.data = NULL};
 }
 
 struct bytes definitions_schema_text(struct api *api, const struct model_kind_info *kind)

@@ -45,13 +45,13 @@ struct stored_status custom_status_of(struct api *api, const struct store_object
 {
     struct stored_status status = {.hlc = 0};
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object stored;
-    if (!model_status_key_of(object->key, object->uid, key) ||
-        !core_object(api->host.core, key, &stored))
+    const struct store_object *stored =
+        model_status_key_of(object->key, object->uid, key) ? core_get(api->host.core, key) : NULL;
+    if (stored == NULL)
         return status;
-    status.hlc = stored.version.hlc;
+    status.hlc = stored->version.hlc;
     status.counts = !model_custom_status_is_superseded(object->body, status.hlc);
-    (void)slice_text(slice_member(stored.body, "apiVersion"), status.api_version,
+    (void)slice_text(slice_member(stored->body, "apiVersion"), status.api_version,
                      sizeof(status.api_version));
     return status;
 }

@@ -205,17 +205,11 @@ struct api_connection *limits_largest_connection(struct api *api)
 
 /* ---- Gauges */
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(uint64_t *)context;
-    return true;
-}
-
 void api_measure_limits(const struct api *api, struct limits *limits)
 {
     uint64_t credentials_count = 0;
-    core_each_object(api->host.core, ACCESS_PREFIX, count_object, &credentials_count);
+    CORE_OBJECTS_FOREACH (credential, api->host.core, ACCESS_PREFIX)
+        credentials_count++;
     limits->of[LIMIT_CREDENTIALS] = (struct limit_usage){credentials_count, CREDENTIALS_MAX};
     limits->of[LIMIT_API_CONNECTIONS] =
         (struct limit_usage){api->connections_count, API_CONNECTIONS_REMOTE_MAX};

@@ -48,20 +48,19 @@ static const char *node_id_text(uint64_t node, char text[static 17])
     return text;
 }
 
-static bool know_node(void *context, const struct core_member *member)
+static void know_node(struct api *api, const struct core_member *member)
 {
-    struct api *api = context;
     char id[17];
     if (member->listed)
         (void)json_object_set_new(api->node_names, node_id_text(member->node, id),
                                   present_text(member->record->name));
-    return true;
 }
 
 void changes_know_nodes(struct api *api)
 {
     api->node_names = json_object();
-    core_each_member(api->host.core, know_node, api);
+    CORE_MEMBERS_FOREACH (member, api->host.core)
+        know_node(api, member);
 }
 
 static void note_node_name(struct api *api, const char *name, enum effect_change change)
@@ -82,17 +81,16 @@ static void note_node(struct api *api, uint64_t node)
     if (!exists || !member.listed) {
         (void)json_object_del(api->node_names, id);
     } else if (!bytes_equal_string(member.record->name, before)) {
-        (void)know_node(api, &member);
+        know_node(api, &member);
         note_node_name(api, json_text(json_object_get(api->node_names, id)), EFFECT_APPEARED);
     }
 }
 
 /* ---- Objects whose status is computed from others */
 
-static bool note_stored(void *context, const struct store_object *object)
+static void note_changed(struct api *api, const char *key)
 {
-    change_note(context, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
-    return true;
+    change_note(api, key, EFFECT_CHANGED, (struct bytes){.data = NULL});
 }
 
 /* Reports all objects of a kind in a namespace. It visits them only if the kind is logged, because
@@ -101,10 +99,11 @@ static void note_all(struct api *api, enum model_kind kind, const char *namespac
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     (void)model_key_prefix(model_kind_info(kind), namespace_name, prefix);
-    if (changes_are_logged(api, kind))
-        core_each_object(api->host.core, prefix, note_stored, api);
-    else
+    if (!changes_are_logged(api, kind))
         change_log_skip(api->change_log, api_now(api), kind);
+    else
+        CORE_OBJECTS_FOREACH (object, api->host.core, prefix)
+            note_changed(api, object->key);
 }
 
 static bool note_floating_service(void *context, const struct service *service)
@@ -132,11 +131,10 @@ void api_floating_changed(struct api *api, bool ingress_changed)
 static void note_counters(struct api *api, const struct model_key *workload, uint64_t template_hash)
 {
     struct model_key key;
-    struct store_object revision;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (model_revision_key(workload, template_hash, &key) &&
-        core_object(api->host.core, model_key_format(&key, text), &revision))
-        (void)note_stored(api, &revision);
+        core_get(api->host.core, model_key_format(&key, text)) != NULL)
+        note_changed(api, text);
     note_all(api, MODEL_KIND_PODDISRUPTIONBUDGET, workload->namespace_name);
     note_all(api, MODEL_KIND_RESOURCEQUOTA, workload->namespace_name);
 }
@@ -148,11 +146,10 @@ static void note_counters(struct api *api, const struct model_key *workload, uin
 static void note_adopters(struct api *api, const struct store_object *workload)
 {
     struct model_owner owner;
-    struct store_object object = *workload;
-    while (model_controller_of(object.body, &owner) &&
-           model_adopted_kind(model_key_kind(owner.key)) == model_key_kind(object.key) &&
-           core_object(api->host.core, owner.key, &object))
-        change_note(api, owner.key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+    while (model_controller_of(workload->body, &owner) &&
+           model_adopted_kind(model_key_kind(owner.key)) == model_key_kind(workload->key) &&
+           (workload = core_get(api->host.core, owner.key)) != NULL)
+        note_changed(api, owner.key);
 }
 
 /* The loser of a slot is a new pod. Its name is that of the winner with a suffix. */
@@ -184,13 +181,13 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     memcpy(name, assignment.pod_name.data, assignment.pod_name.size_bytes);
     name[assignment.pod_name.size_bytes] = '\0';
     struct model_key pod;
-    struct store_object workload;
-    bool exists = core_object(api->host.core, model_key_format(&key, text), &workload);
+    const struct store_object *workload = core_get(api->host.core, model_key_format(&key, text));
+    const bool exists = workload != NULL;
     bool standalone = model_kind_info(key.kind)->standalone;
     if (!standalone && exists)
         change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
     if (exists)
-        note_adopters(api, &workload);
+        note_adopters(api, workload);
     note_counters(api, &key, assignment.template_hash);
     if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
         return;
@@ -203,13 +200,13 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     const bool has_appeared = change == EFFECT_APPEARED;
     /* A pod that was Pending is not new. Report a change instead of a deletion if the Pod object
      * still exists. */
-    struct store_object mirror;
+    const struct store_object *mirror = core_get(api->host.core, text);
     struct model_mirror mark;
     if ((standalone && exists) ||
-        (core_object(api->host.core, text, &mirror) &&
-         (model_deletion_of(mirror.body).has_finalizers ||
-          (has_appeared && model_pod_mirror_read(mirror.body, &mark) && mark.node == 0)) &&
-         memcmp(mirror.uid, assignment.pod_uid, sizeof(mirror.uid)) == 0))
+        (mirror != NULL &&
+         (model_deletion_of(mirror->body).has_finalizers ||
+          (has_appeared && model_pod_mirror_read(mirror->body, &mark) && mark.node == 0)) &&
+         memcmp(mirror->uid, assignment.pod_uid, sizeof(mirror->uid)) == 0))
         change = EFFECT_CHANGED;
     if (lost_pods_withhold(api, text, change, &assignment))
         return;
@@ -222,10 +219,10 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
 static bool was_shown(struct api *api, const char *text, const struct effect *effect)
 {
     const struct model_kind_info *kind = model_key_kind(text);
-    struct store_object object;
+    const struct store_object *object = core_get(api->host.core, text);
     uint8_t uid[16];
     return effect->change == EFFECT_APPEARED && kind != NULL && kind->standalone &&
-           core_object(api->host.core, text, &object) && model_pod_given_uid(object.body, uid) &&
+           object != NULL && model_pod_given_uid(object->body, uid) &&
            core_assignment_of_pod(api->host.core, uid) != NULL;
 }
 
@@ -254,26 +251,27 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
 static void note_owners(struct api *api, const char *key, bool is_new)
 {
     const struct core *core = api->host.core;
-    struct store_object object, owner;
+    const struct store_object *object = core_get(core, key);
     struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = core_object(core, key, &object) ? model_owners_of(object.body, owners) : 0;
-    for (size_t i = 0; i < count; i++)
-        if (owners[i].key[0] != '\0' && core_object(core, owners[i].key, &owner) &&
-            memcmp(owner.uid, owners[i].uid, sizeof(owner.uid)) == 0) {
-            change_note(api, owners[i].key, EFFECT_CHANGED, (struct bytes){.data = NULL});
-            if (is_new)
-                record_created(api, &owner, &object);
-        }
+    size_t count = object != NULL ? model_owners_of(object->body, owners) : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct store_object *owner = core_get(core, owners[i].key);
+        if (owner == NULL || memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) != 0)
+            continue;
+        note_changed(api, owners[i].key);
+        if (is_new)
+            record_created(api, owner, object);
+    }
 }
 
 /* Returns the body of a changed or deleted object. It is empty if a deleted one was large. */
 static struct bytes last_body(struct api *api, const char *key, const struct effect *effect)
 {
-    struct store_object object;
+    const struct store_object *object = core_get(api->host.core, key);
     struct wire_object deleted;
     wire_arena_reset(&api->arena);
-    if (effect->change != EFFECT_VANISHED && core_object(api->host.core, key, &object))
-        return object.body;
+    if (effect->change != EFFECT_VANISHED && object != NULL)
+        return object->body;
     if (effect->payload.size_bytes > 0 &&
         wire_object_decode(effect->payload, &api->arena, &deleted) == WIRE_OK)
         return deleted.body;
@@ -286,7 +284,6 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
     struct model_mirror mirror;
     struct model_owner owner;
     struct model_key key;
-    struct store_object object;
     note_all(api, MODEL_KIND_PODDISRUPTIONBUDGET, namespace_name);
     if (pod.size_bytes == 0) {
         for (enum model_kind kind = 0; kind < MODEL_KINDS_COUNT; kind++)
@@ -294,8 +291,8 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
                 note_all(api, kind, namespace_name);
     } else if (model_pod_mirror_read(pod, &mirror) && mirror.node == 0 &&
                model_controller_of(pod, &owner) && model_key_parse(owner.key, &key) &&
-               core_object(api->host.core, owner.key, &object)) {
-        (void)note_stored(api, &object);
+               core_get(api->host.core, owner.key) != NULL) {
+        note_changed(api, owner.key);
         note_owners(api, owner.key, false);
         note_counters(api, &key, mirror.template_hash);
     }
@@ -305,18 +302,18 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
 static bool status_find_object(struct api *api, const char *key,
                                char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct store_object stored, object;
+    const struct store_object *stored =
+        model_status_is_key(key) ? core_get(api->host.core, key) : NULL;
     uint8_t uid[16];
-    if (!model_status_is_key(key) || !core_object(api->host.core, key, &stored) ||
-        !model_status_subject(stored.body, ret_key))
+    if (stored == NULL || !model_status_subject(stored->body, ret_key))
         return false;
     if (!model_uid_parse(model_status_uid(key), uid)) { /* A Node is not a stored object. */
         json_t *node = nodes_find(api, "", model_status_uid(ret_key));
         json_decref(node);
         return node != NULL;
     }
-    return core_object(api->host.core, ret_key, &object) &&
-           memcmp(object.uid, uid, sizeof(uid)) == 0;
+    const struct store_object *object = core_get(api->host.core, ret_key);
+    return object != NULL && memcmp(object->uid, uid, sizeof(uid)) == 0;
 }
 
 /* Each runs when an object of its kind changes, on any node. */

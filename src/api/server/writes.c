@@ -172,18 +172,19 @@ static struct write_digest facts_of(const struct write *write)
     struct api *api = write->api;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object stored = {.key = NULL}, status = {.key = NULL};
+    struct store_object stored = {.key = NULL};
     const bool has_key = write_path_key(write, &key);
     if (has_key)
         (void)core_raw_object(api->host.core, model_key_format(&key, text), &stored);
     json_t *found = has_key ? object_find(api, &write->path) : NULL, *object = json_copy(found);
-    if (found != NULL && status_may_be_stored(write->path.kind))
-        (void)core_object(api->host.core, status_key(found, text), &status);
+    const struct store_object *status = found != NULL && status_may_be_stored(write->path.kind)
+                                            ? core_get(api->host.core, status_key(found, text))
+                                            : NULL;
     (void)json_object_del(object, "status");
     json_decref(found);
     return write_digest_of(json_pack(
         "[o?, I, I, I, I, I]", object, (json_int_t)stored.version.hlc,
-        (json_int_t)status.version.hlc,
+        (json_int_t)(status != NULL ? status->version.hlc : 0),
         (json_int_t)(definition != NULL ? definition->spec_hash : 0),
         (json_int_t)api->credentials.changes_count,
         (json_int_t)admission_fingerprint(api, &model_kind_mutatingwebhookconfiguration)));

@@ -27,14 +27,16 @@ bool pipeline_choose(struct api_request *request, const struct resource_path *pa
 
 /* ---- PipelineRuns */
 
-static bool find(struct api *api, enum model_kind kind, const char *namespace_name,
-                 const char *name, struct model_key *ret_key, struct store_object *ret_object)
+static const struct store_object *find(struct api *api, enum model_kind kind,
+                                       const char *namespace_name, const char *name,
+                                       struct model_key *ret_key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (namespace_name[0] == '\0')
         namespace_name = MODEL_NAMESPACE_DEFAULT;
-    return model_key_set(ret_key, kind, namespace_name, name) &&
-           core_object(api->host.core, model_key_format(ret_key, text), ret_object);
+    return model_key_set(ret_key, kind, namespace_name, name)
+               ? core_get(api->host.core, model_key_format(ret_key, text))
+               : NULL;
 }
 
 static void put_owner(json_t *json, json_t *owners)
@@ -62,16 +64,17 @@ bool pipelinerun_choose(struct api_request *request, const struct resource_path 
     struct api *api = request->api;
     const char *pipeline = field_text(json, "spec.pipeline");
     struct model_key key;
-    struct store_object object;
+    const struct store_object *object = find(api, MODEL_KIND_PIPELINERUN, path->namespace_name,
+                                             field_text(json, "metadata.name"), &key);
     json_auto_t *source = NULL;
     bool steps = field_at(json, "spec.steps") != NULL;
-    if (find(api, MODEL_KIND_PIPELINERUN, path->namespace_name, field_text(json, "metadata.name"),
-             &key, &object)) {
-        source = present_body(api, &object);
+    if (object != NULL) {
+        source = present_body(api, object);
         put_owner(json, json_incref(field_at(source, "metadata.ownerReferences")));
-    } else if (find(api, MODEL_KIND_PIPELINE, path->namespace_name, pipeline, &key, &object)) {
-        source = present_body(api, &object);
-        put_owner(json, json_pack("[o]", model_owner_reference(&key, object.uid)));
+    } else if ((object = find(api, MODEL_KIND_PIPELINE, path->namespace_name, pipeline, &key)) !=
+               NULL) {
+        source = present_body(api, object);
+        put_owner(json, json_pack("[o]", model_owner_reference(&key, object->uid)));
     } else if (pipeline[0] != '\0' && !steps) {
         respond_failure(request, 422, "Invalid", NULL,
                         "spec.pipeline: pipeline '%.100s' not found in this namespace", pipeline);

@@ -8,6 +8,7 @@
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/kube/kubernetes.h"
 #include "request/routes.h"
 #include "strategies.h"
 
@@ -272,13 +273,12 @@ static bool fits_rbac_limit(struct api_request *request, const struct model_obje
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!kind->namespaced && access_is_owner(&request->user))
         return true;
-    struct store_object stored;
+    const struct store_object *stored =
+        core_get(request->api->host.core, model_key_format(key, text));
     const struct rbac_usage max = rbac_usage_max(kind);
     const struct rbac_usage used = rbac_index_usage(request->api, kind, key->namespace_name);
     const struct rbac_usage before =
-        core_object(request->api->host.core, model_key_format(key, text), &stored)
-            ? rbac_usage_of(stored.body)
-            : (struct rbac_usage){.size_bytes = 0};
+        stored != NULL ? rbac_usage_of(stored->body) : (struct rbac_usage){.size_bytes = 0};
     const struct rbac_usage after = rbac_usage_of(model_object_body(object));
     if (!outgrows_limit(used.size_bytes, before.size_bytes, after.size_bytes, max.size_bytes) &&
         !outgrows_limit(used.items_count, before.items_count, after.items_count, max.items_count))
@@ -327,29 +327,14 @@ bool escalation_allows_binding(struct api_request *request, const struct model_o
     struct role role;
     bool exists = rbac_role_key(binding, object->key.namespace_name, key);
     if (exists && !roles_find_computed(request->api, key, &role)) {
-        struct store_object found;
-        if (core_object(request->api->host.core, key, &found))
-            stored = model_stored_parse(found.body.data, found.body.size_bytes);
+        const struct store_object *found = core_get(request->api->host.core, key);
+        stored = found != NULL ? model_body_parse(found->body) : NULL;
         role = (struct role){.rules = json_object_get(stored, "rules")};
         exists = stored != NULL;
     }
     const enum rules_power power = exists ? power_of_role(&role) : RULES_READ;
     return may_bind(request, &object->key, binding, exists ? &role : NULL) &&
            fits_rbac_limit(request, object) && subjects_admit(request, object, binding, power);
-}
-
-struct role_bindings {
-    const json_t *names; /* A set of roles. */
-    json_t *items;
-};
-
-static bool collect_role_binding(void *context, const struct store_object *object)
-{
-    const struct role_bindings *bindings = context;
-    json_auto_t *binding = model_body_parse(object->body);
-    if (json_object_get(bindings->names, field_text(binding, "roleRef.name")) != NULL)
-        (void)json_array_append(bindings->items, binding);
-    return true;
 }
 
 /* A role without rules may have lost them to a deletion, which is not checked. */
@@ -367,20 +352,23 @@ static bool bindings_allow_role(struct api_request *request, const struct model_
                                 json_t *json)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *items = json_array(), *widened = json_object();
+    json_auto_t *widened = json_object();
     json_auto_t *rules = clusterroles_rules(request->api, json);
     json_auto_t *roles = clusterroles_including(request->api, json);
     const enum rules_power power = rules_power_of(rules);
     JSON_ARRAY_FOREACH (role, roles)
         if (!role_has_power(request->api, field_text(role, "metadata.name"), power))
             (void)json_object_set_new(widened, field_text(role, "metadata.name"), json_true());
-    if (json_object_size(widened) > 0)
-        core_each_object(request->api->host.core,
-                         model_key_prefix(&model_kind_clusterrolebinding, "", prefix),
-                         collect_role_binding, &(struct role_bindings){widened, items});
-    JSON_ARRAY_FOREACH (binding, items)
+    if (json_object_size(widened) == 0)
+        return true;
+    CORE_OBJECTS_FOREACH (stored, request->api->host.core,
+                          model_key_prefix(&model_kind_clusterrolebinding, "", prefix)) {
+        if (json_object_get(widened, KUBE_OF(cluster_role_binding, stored)->role_ref->name) == NULL)
+            continue;
+        json_auto_t *binding = model_body_parse(stored->body);
         if (!subjects_admit(request, object, binding, power))
             return false;
+    }
     return true;
 }
 

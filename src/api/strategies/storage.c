@@ -51,9 +51,8 @@ static bool has_pods(const struct core *core, const json_t *volume)
     return volume_find_pvc(core, volume, &pvc) && core_pvc_is_in_use(core, pvc.key);
 }
 
-static bool note_handle(void *context, const struct store_object *pv)
+static bool note_handle(struct handle_search *search, const struct store_object *pv)
 {
-    struct handle_search *search = context;
     const char *name = strrchr(pv->key, '/') + 1;
     if (!model_volume_sources_match(model_volume_source(pv->body), search->source))
         return true;
@@ -83,8 +82,9 @@ bool volume_admit(struct api_request *request, const struct model_object *object
     if (!model_volume_is_external(volume) ||
         (stored != NULL && model_volume_is_exclusive(stored) == is_exclusive))
         return true;
-    core_each_object(core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                     note_handle, &search);
+    CORE_OBJECTS_FOREACH (pv, core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+        if (!note_handle(&search, pv))
+            break;
     if (is_exclusive && search.exclusive == NULL && search.used != NULL) {
         respond_failure(
             request, 403, "Forbidden", NULL,

@@ -72,7 +72,6 @@ static bool read_current(struct write *write)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object stored;
     if (!write_path_key(write, &key) ||
         !write_keep(&write->current, object_find(write->api, &write->path)))
         return write_lacks_object(write);
@@ -80,10 +79,10 @@ static bool read_current(struct write *write)
         return false;
     write->current = view_in_version(old_version_of(write), write->current);
     write->status.shown = read_shown(write);
+    const struct store_object *stored =
+        core_get(write->api->host.core, status_key(write->current, text));
     write->status.stored =
-        core_object(write->api->host.core, status_key(write->current, text), &stored)
-            ? present_body(write->api, &stored)
-            : json_pack("{s:{}}", "status");
+        stored != NULL ? present_body(write->api, stored) : json_pack("{s:{}}", "status");
     return true;
 }
 

@@ -13,6 +13,7 @@
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/implied.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/admitted.h"
 #include "shared_volume_warning.h"
@@ -26,8 +27,8 @@
 
 static struct bytes object_body(struct api *api, const char *key)
 {
-    struct store_object object;
-    return core_object(api->host.core, key, &object) ? object.body : (struct bytes){.data = NULL};
+    const struct store_object *object = core_get(api->host.core, key);
+    return object != NULL ? object->body : (struct bytes){.data = NULL};
 }
 
 static struct bytes namespace_body(struct api *api, const char *name)
@@ -39,36 +40,26 @@ static struct bytes namespace_body(struct api *api, const char *name)
                : (struct bytes){.data = NULL};
 }
 
-static struct bytes template_of(const struct model_kind_info *info, struct bytes object)
-{
-    for (const char *const *key = info->pod_keys; *key != NULL; key++)
-        object = slice_member(object, *key);
-    return object;
-}
-
 /* Returns true if the pod templates are byte-for-byte equal. Comparing hashes is not enough,
  * because they could collide. Ignores a Pod's metadata, which may change while the Pod runs. */
 static bool same_template(const struct model_kind_info *info, struct bytes before,
                           struct bytes after)
 {
-    const struct bytes old = template_of(info, before), next = template_of(info, after);
-    if (info->pod_keys[0] != NULL)
-        return slice_equal(old, next);
-    return slice_equal(slice_member(old, "spec"), slice_member(next, "spec"));
+    return slice_equal(model_template_slice(info, before), model_template_slice(info, after));
 }
 
-struct hash_search {
-    struct core *core;
-    uint64_t template_hash;
-    struct bytes body; /* The body that a pod with this hash is running. */
-};
-
-static bool find_hash(void *context, const struct wire_assignment *assignment)
+/* Returns the body that a pod of the workload with this hash is running, if there is one. */
+static struct bytes running_body(struct core *core, const struct store_object *workload,
+                                 uint64_t template_hash)
 {
-    struct hash_search *search = context;
-    if (assignment->template_hash == search->template_hash && assignment->mutation == 0)
-        search->body = core_assignment_body(search->core, assignment);
-    return search->body.size_bytes == 0;
+    struct bytes body = {.data = NULL};
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core), .workload_uid = workload->uid) {
+        if (assignment->template_hash == template_hash && assignment->mutation == 0)
+            body = core_assignment_body(core, assignment);
+        if (body.size_bytes > 0)
+            break;
+    }
+    return body;
 }
 
 /* Returns true if two templates with the same hash are equal in all that the hash covers. */
@@ -90,17 +81,15 @@ static bool same_hash_input(const struct model_kind_info *info, struct bytes bef
 static bool hash_is_unique(struct api_request *request, const struct model_kind_info *info,
                            const char *key, struct bytes after)
 {
-    struct hash_search search = {.core = request->api->host.core};
-    struct store_object stored;
+    struct core *core = request->api->host.core;
+    const struct store_object *stored = core_get(core, key);
     struct model_workload next;
     struct error ignored = ERROR_INIT;
-    if (!core_object(search.core, key, &stored) ||
-        model_workload_decode(after, &next, &ignored) < 0)
+    if (stored == NULL || model_workload_decode(after, &next, &ignored) < 0)
         return true;
-    search.template_hash = next.template_hash;
+    const struct bytes running = running_body(core, stored, next.template_hash);
     model_workload_fini(&next);
-    core_each_assignment_of(search.core, stored.uid, find_hash, &search);
-    if (search.body.size_bytes == 0 || same_hash_input(info, search.body, after))
+    if (running.size_bytes == 0 || same_hash_input(info, running, after))
         return true;
     respond_failure(request, 409, "Conflict", NULL,
                     "the pod template has the same hash as a different template that is running: "
@@ -134,49 +123,46 @@ static bool creates_no_pods(const struct model_kind_info *info, struct bytes bef
 
 /* ---- Changes to a namespace's Pod Security level */
 
-struct existing {
-    struct api_request *request;
-    struct model_pod_security security;
-    size_t checked_count, named_count;
-};
-
-static bool check_existing(void *context, const struct store_object *object)
+static bool warn_of_existing(struct api_request *request, const struct model_pod_security *security,
+                             const struct store_object *object)
 {
-    struct existing *existing = context;
     struct model_issues issues = {.items = NULL};
-    size_t count = model_pod_security_check(object->body, &existing->security, true, &issues);
+    size_t count = model_pod_security_check(object->body, security, true, &issues);
     if (count > 0) {
         buf_auto_t warning = BUF_INIT;
         buf_printf(&warning, "%s keeps running, but ", object->key);
         model_issue_format(&issues.items[0], NULL, &warning);
         if (count > 1)
             buf_printf(&warning, " (and %zu more)", count - 1);
-        respond_warning(existing->request, buf_text(&warning));
-        existing->named_count++;
+        respond_warning(request, buf_text(&warning));
     }
     model_issues_fini(&issues);
-    return ++existing->checked_count < EXISTING_CHECKED_MAX &&
-           existing->named_count < EXISTING_NAMED_MAX;
+    return count > 0;
 }
 
 bool namespace_admit(struct api_request *request, const struct model_object *namespace)
 {
     const struct bytes after = model_object_body(namespace);
     struct api *api = request->api;
-    struct existing existing = {.request = request,
-                                .security = model_pod_security_of(after, "enforce")};
+    const struct model_pod_security security = model_pod_security_of(after, "enforce");
+    size_t checked_count = 0, named_count = 0;
     struct model_pod_security before =
         model_pod_security_of(namespace_body(api, namespace->key.name), "enforce");
     const bool adds_requirement =
-        existing.security.requires_user_namespace && !before.requires_user_namespace;
-    if (existing.security.level <= before.level && !adds_requirement)
+        security.requires_user_namespace && !before.requires_user_namespace;
+    if (security.level <= before.level && !adds_requirement)
         return true;
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-        if (info->pod_keys != NULL)
-            core_each_object(api->host.core, model_key_prefix(info, namespace->key.name, prefix),
-                             check_existing, &existing);
+        if (info->pod_keys == NULL)
+            continue;
+        CORE_OBJECTS_FOREACH (object, api->host.core,
+                              model_key_prefix(info, namespace->key.name, prefix)) {
+            named_count += warn_of_existing(request, &security, object);
+            if (++checked_count >= EXISTING_CHECKED_MAX || named_count >= EXISTING_NAMED_MAX)
+                break;
+        }
     }
     return true;
 }
@@ -206,7 +192,9 @@ static void warn_of_priority(struct api_request *request, const struct model_kin
                              struct bytes body)
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
-    const struct bytes spec = slice_member(template_of(info, body), "spec");
+    for (const char *const *key = info->pod_keys; *key != NULL; key++)
+        body = slice_from_member(body, *key);
+    const struct bytes spec = slice_from_member(body, "spec");
     (void)slice_text(slice_member(spec, "priorityClassName"), name, sizeof(name));
     priorityclasses_check(request, name);
 }

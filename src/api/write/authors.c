@@ -6,8 +6,11 @@
 #include "base/json_text.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/kube/kubernetes.h"
+#include "model/kube/shoal.h"
 #include "model/object/annotation.h"
 #include "model/object/authors.h"
+#include "model/object/implied.h"
 #include "strategies/strategies.h"
 
 #define AUTHORS_BYTES_MAX 1024
@@ -25,9 +28,7 @@ static struct bytes authored_part(const struct model_kind_info *kind, struct byt
 {
     if (kind->pod_keys == NULL || kind->standalone)
         return slice_member(body, kind->standalone || kind->jobs != NULL ? "spec" : "subjects");
-    for (const char *const *key = kind->pod_keys; *key != NULL; key++)
-        body = slice_member(body, *key);
-    return body;
+    return model_template_slice(kind, body);
 }
 
 static bool annotation_differs(struct bytes before, struct bytes after, const char *key)
@@ -61,28 +62,29 @@ bool authors_record(struct write *write)
     const struct model_kind_info *kind = write->path.kind;
     const struct bytes after = model_object_body(&write->object);
     const bool is_person = request->user.creators.count > 0;
-    struct store_object stored = {.body = {.data = NULL}};
     buf_auto_t name = BUF_INIT, authors = BUF_INIT;
     if (!model_kind_has_authors(kind))
         return true;
-    const bool exists = write->core_request.verb != CORE_CREATE &&
-                        core_object(write->api->host.core, write->key, &stored);
+    const struct store_object *stored = write->core_request.verb != CORE_CREATE
+                                            ? core_get(write->api->host.core, write->key)
+                                            : NULL;
+    const bool exists = stored != NULL;
     /* The pod of a workload is not stored. Only people who leave a pod behind are listed. */
     if (kind->standalone && !exists &&
         ((write->core_request.verb != CORE_CREATE && write->config == NULL) || !is_person))
         return true;
     json_auto_t *given = slice_parse(slice_annotation(after, MODEL_ANNOTATION_AUTHORS));
-    json_auto_t *earlier = slice_parse(slice_annotation(stored.body, MODEL_ANNOTATION_AUTHORS));
     /* Helm's annotations decide whether the accounts in a binding are trusted with a chart. */
     const bool changes =
-        !exists || !slice_equal(authored_part(kind, stored.body), authored_part(kind, after)) ||
-        annotation_differs(stored.body, after, HELM_RELEASE) ||
-        annotation_differs(stored.body, after, HELM_HOOK);
+        !exists || !slice_equal(authored_part(kind, stored->body), authored_part(kind, after)) ||
+        annotation_differs(stored->body, after, HELM_RELEASE) ||
+        annotation_differs(stored->body, after, HELM_HOOK);
     const bool is_trusted = is_unlisted(write->api, &request->user);
     if (is_trusted && !exists)
         return true;
     access_person(write->api, &request->user, &name);
-    buf_append_text(&authors, json_text(earlier));
+    buf_append_text(
+        &authors, model_pairs_text(&KUBE_METADATA(stored)->annotations, MODEL_ANNOTATION_AUTHORS));
     if (changes && !is_trusted && (!kind->standalone || is_person))
         add_author(&authors, buf_text(&name));
     return strcmp(buf_text(&authors), json_text(given)) == 0 ||

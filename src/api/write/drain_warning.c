@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/harm.h"
@@ -16,8 +15,6 @@
 struct drain_check {
     struct api_request *request;
     const char *node;
-    uint8_t (*pod_uids)[16];
-    size_t pods_count, pods_capacity;
     size_t stranded_counts[2]; /* Indexed by whether a volume is the cause. */
 };
 
@@ -43,26 +40,16 @@ static void warn_of_pod(struct drain_check *check, const uint8_t uid[static 16])
     }
 }
 
-static bool collect_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct drain_check *check = context;
-    MEM_GROW(check->pod_uids, check->pods_count, check->pods_capacity);
-    memcpy(check->pod_uids[check->pods_count++], assignment->pod_uid, sizeof(assignment->pod_uid));
-    return true;
-}
-
 void drain_warn_of_node(struct api_request *request)
 {
     struct api *api = request->api;
     struct drain_check check = {.request = request, .node = api->host.node_name};
-    core_each_local_assignment(api->host.core, collect_pod, &check);
-    for (size_t i = 0; i < check.pods_count; i++)
-        warn_of_pod(&check, check.pod_uids[i]);
+    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core), relay_self(api))
+        warn_of_pod(&check, assignment->pod_uid);
     for (size_t i = 0; i < 2; i++)
         if (check.stranded_counts[i] > NAMED_PODS_MAX)
             respond_harm(request, "%sthe same applies to %zu more on %s", drain_codes[i],
                          check.stranded_counts[i] - NAMED_PODS_MAX, check.node);
-    mem_free(check.pod_uids);
 }
 
 void drain_warn_of_eviction(struct api_request *request, const struct resource_path *path)

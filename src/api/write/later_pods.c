@@ -3,50 +3,36 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/kube/kubernetes.h"
+#include "model/kube/shoal.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
 #include "write.h"
 
-static struct bytes object_body(struct api *api, const char *key)
-{
-    struct store_object object;
-    return core_object(api->host.core, key, &object) ? object.body : (struct bytes){.data = NULL};
-}
-
 /* ---- Automatic rollbacks */
 
-static bool is_annotated(struct bytes body, const char *name, const char *value)
+static bool is_annotated(const struct kube_object_meta *metadata, const char *name,
+                         const char *value)
 {
-    char text[16];
-    if (body.size_bytes == 0)
-        return false;
-    (void)slice_text(slice_annotation(body, name), text, sizeof(text));
-    return strcmp(text, value) == 0;
+    return strcmp(model_pairs_text(&metadata->annotations, name), value) == 0;
 }
-
-struct rollbacks {
-    struct api_request *request;
-    const char *key;
-    const struct model_object *deployment;
-    struct store_object newest; /* The newest complete revision, if it has a body. */
-    bool allowed;
-};
 
 /* Admits the Deployment as if the user had given it the revision's template. Only an explanation of
  * a denial is added to the warnings. */
-static bool restoring_is_allowed(const struct rollbacks *rollbacks,
+static bool restoring_is_allowed(struct api_request *request, const char *key,
+                                 const struct model_object *deployment,
                                  const struct store_object *revision, bool with_usage)
 {
-    struct api_request *request = rollbacks->request;
-    struct model_object restored = {.key = rollbacks->deployment->key};
-    json_auto_t *json = model_body_parse(model_object_body(rollbacks->deployment));
+    struct model_object restored = {.key = deployment->key};
+    json_auto_t *json = model_body_parse(model_object_body(deployment));
     json_auto_t *old = model_body_parse(revision->body);
     struct buf warnings = request->response.headers, text = BUF_INIT;
     (void)json_object_set_new(json_object_get(json, "spec"), "template",
@@ -58,7 +44,7 @@ static bool restoring_is_allowed(const struct rollbacks *rollbacks,
                " could restore; delete that ReplicaSet, or remove the annotation",
                field_text(old, "metadata.name"));
     respond_warning(request, buf_text(&text));
-    bool allowed = with_usage ? admission_allows_usage(request, rollbacks->key, &restored)
+    bool allowed = with_usage ? admission_allows_usage(request, key, &restored)
                               : admission_allows_privileges(request, &restored);
     if (allowed) {
         buf_fini(&request->response.headers);
@@ -72,21 +58,12 @@ static bool restoring_is_allowed(const struct rollbacks *rollbacks,
 }
 
 /* A rollback can fail too, and users can delete revisions, so any revision may be restored. */
-static bool check_revision(void *context, const struct store_object *revision)
+static bool may_be_restored(const struct store_object *revision, const char *key)
 {
-    struct rollbacks *rollbacks = context;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    if (model_owners_of(revision->body, owners) == 0 ||
-        strcmp(owners[0].key, rollbacks->key) != 0 ||
-        !model_is_revision(revision->key, revision->body) ||
-        is_annotated(revision->body, MODEL_ANNOTATION_ROLLOUT, "failed"))
-        return true;
-    if (is_annotated(revision->body, MODEL_ANNOTATION_ROLLOUT, "complete") &&
-        (rollbacks->newest.body.size_bytes == 0 ||
-         model_revision_of_body(revision->body) > model_revision_of_body(rollbacks->newest.body)))
-        rollbacks->newest = *revision;
-    rollbacks->allowed = restoring_is_allowed(rollbacks, revision, false);
-    return rollbacks->allowed;
+    return model_owners_of(revision->body, owners) > 0 && strcmp(owners[0].key, key) == 0 &&
+           model_is_revision(revision->key, revision->body) &&
+           !is_annotated(KUBE_METADATA(revision), MODEL_ANNOTATION_ROLLOUT, "failed");
 }
 
 /* Quotas are too slow to check for every revision, so only the next one is checked against them. */
@@ -94,19 +71,27 @@ static bool rollbacks_are_allowed(struct api_request *request, const char *key,
                                   const struct model_object *object, bool changes_pods)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct rollbacks rollbacks = {
-        .request = request, .key = key, .deployment = object, .allowed = true};
+    const struct core *core = request->api->host.core;
+    const struct store_object *newest = NULL; /* Of the complete revisions. */
     const struct model_kind_info *revisions = model_kind_info(object->key.kind)->revisions;
     if (revisions == NULL || !model_kind_is_workload(revisions) ||
-        !is_annotated(model_object_body(object), MODEL_ANNOTATION_UNDO, "true") ||
+        !bytes_equal_string(slice_annotation(model_object_body(object), MODEL_ANNOTATION_UNDO),
+                            "\"true\"") ||
         (!changes_pods &&
-         is_annotated(object_body(request->api, key), MODEL_ANNOTATION_UNDO, "true")))
+         is_annotated(KUBE_METADATA(core_get(core, key)), MODEL_ANNOTATION_UNDO, "true")))
         return true;
-    core_each_object(request->api->host.core,
-                     model_key_prefix(revisions, object->key.namespace_name, prefix),
-                     check_revision, &rollbacks);
-    return rollbacks.allowed && (rollbacks.newest.body.size_bytes == 0 ||
-                                 restoring_is_allowed(&rollbacks, &rollbacks.newest, true));
+    CORE_OBJECTS_FOREACH (revision, core,
+                          model_key_prefix(revisions, object->key.namespace_name, prefix)) {
+        if (!may_be_restored(revision, key))
+            continue;
+        if (is_annotated(KUBE_METADATA(revision), MODEL_ANNOTATION_ROLLOUT, "complete") &&
+            (newest == NULL ||
+             model_revision_of_body(revision->body) > model_revision_of_body(newest->body)))
+            newest = revision;
+        if (!restoring_is_allowed(request, key, object, revision, false))
+            return false;
+    }
+    return newest == NULL || restoring_is_allowed(request, key, object, newest, true);
 }
 
 /* ---- Autoscalers */
@@ -159,11 +144,12 @@ static bool target_is_allowed(struct api_request *request, const char *key,
             !model_key_set(&target.key, info->kind, autoscaler->key.namespace_name,
                            field_text(after, "spec.scaleTargetRef.name")))
             continue;
-        const struct bytes body = object_body(request->api, model_key_format(&target.key, text));
-        if (body.size_bytes == 0)
+        const struct store_object *stored =
+            core_get(request->api->host.core, model_key_format(&target.key, text));
+        if (stored == NULL || stored->body.size_bytes == 0)
             continue;
-        target.canonical = mem_strndup((const char *)body.data, body.size_bytes);
-        target.size_bytes = body.size_bytes;
+        target.canonical = mem_strndup((const char *)stored->body.data, stored->body.size_bytes);
+        target.size_bytes = stored->body.size_bytes;
         allowed = admission_allows_usage(request, text, &target) &&
                   rollbacks_are_allowed(request, text, &target, true);
         mem_free(target.canonical);

@@ -22,16 +22,17 @@
 static bool complete_deletion(struct write *write)
 {
     struct model_key key;
-    struct store_object current;
     const json_t *finalizers = field_at(write->document, "metadata.finalizers");
     bool has_none = finalizers == NULL || json_is_null(finalizers) ||
                     (json_is_array(finalizers) && json_array_size(finalizers) == 0);
     if (write->core_request.verb != CORE_REPLACE || write->config != NULL || !has_none ||
-        write->path.kind->defines_namespace || !write_path_key(write, &key) ||
-        !core_object(write->api->host.core, model_key_format(&key, write->key), &current) ||
-        !model_deletion_of(current.body).marked)
+        write->path.kind->defines_namespace || !write_path_key(write, &key))
         return true;
-    json_auto_t *stored = present_body(write->api, &current);
+    const struct store_object *current =
+        core_get(write->api->host.core, model_key_format(&key, write->key));
+    if (current == NULL || !model_deletion_of(current->body).marked)
+        return true;
+    json_auto_t *stored = present_body(write->api, current);
     (void)json_object_del(json_object_get(stored, "metadata"), "finalizers");
     write_set_body(write, stored);
     write->core_request.key = write->key;
@@ -110,11 +111,10 @@ static bool divert_generated(struct write *write)
 static bool authorize_creation(struct write *write)
 {
     struct api_request *request = write->request;
-    struct store_object current;
     struct access_attrs create = access_attrs_of(request);
     create.verb = "create";
     return write->core_request.verb != CORE_APPLY || write->path.kind->unreplicated ||
-           core_object(request->api->host.core, write->key, &current) ||
+           core_get(request->api->host.core, write->key) != NULL ||
            implicit_is_writable(request->api, &write->path) || access_requires(request, &create);
 }
 

@@ -48,11 +48,12 @@ static bool begin_storing(struct api_request *request, const struct model_object
 static struct bytes workload_of(struct api *api, const struct pod_target *target)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    if (target->is_active &&
-        core_object(api->host.core, model_key_format(&target->workload, text), &object) &&
-        memcmp(object.uid, target->mirror.workload_uid, sizeof(object.uid)) == 0)
-        return object.body;
+    const struct store_object *object =
+        target->is_active ? core_get(api->host.core, model_key_format(&target->workload, text))
+                          : NULL;
+    if (object != NULL &&
+        memcmp(object->uid, target->mirror.workload_uid, sizeof(object->uid)) == 0)
+        return object->body;
     return (struct bytes){.data = NULL};
 }
 

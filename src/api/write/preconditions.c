@@ -11,12 +11,12 @@ static bool may_have_status(struct api *api, const struct resource_path *path)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct model_key key;
-    struct store_object object;
     if (!status_may_be_stored(path->kind) || path->name == NULL ||
         !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return false;
-    return !core_object(api->host.core, model_key_format(&key, text), &object) ||
-           status_is_stored(api, key.namespace_name, model_uid_format(object.uid, uid));
+    const struct store_object *object = core_get(api->host.core, model_key_format(&key, text));
+    return object == NULL ||
+           status_is_stored(api, key.namespace_name, model_uid_format(object->uid, uid));
 }
 
 bool status_is_unchanged_since(struct api_request *request, const struct resource_path *path,

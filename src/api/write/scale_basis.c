@@ -29,16 +29,16 @@ bool scale_basis_record(struct write *write)
 {
     struct model_object *object = &write->object;
     const struct bytes after = model_object_body(object);
-    struct store_object stored = {.key = NULL};
     if (!write->path.kind->scalable || write->path.kind->is_custom)
         return true;
-    const bool exists = core_object(write->api->host.core, write->key, &stored);
-    uint64_t basis = (uint64_t)model_scale_basis(stored.body);
+    const struct store_object *stored = core_get(write->api->host.core, write->key);
+    const struct bytes before = stored != NULL ? stored->body : (struct bytes){.data = NULL};
+    uint64_t basis = (uint64_t)model_scale_basis(before);
     const struct store_object *decision = autoscaled_decision(write->api, write->key);
     const struct bytes decided = decision != NULL ? decision->body : (struct bytes){.data = NULL};
-    if (decision == NULL && basis == model_stored_replicas(stored.body))
+    if (decision == NULL && basis == model_stored_replicas(before))
         return true;
-    if (!exists || chooses_count(write, decided, stored.body, after)) {
+    if (stored == NULL || chooses_count(write, decided, before, after)) {
         /* The time distinguishes choices on the two sides of a partition. */
         const uint64_t latest = max_u64(basis, (uint64_t)model_decision_basis(decided, 0));
         basis = max_u64(latest + 1, MODEL_BASIS_ORDERED_MIN + write->request->arrived_wall_ms);

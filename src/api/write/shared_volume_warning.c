@@ -6,8 +6,7 @@
 #include "lookup/lookup.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/kube/kubernetes.h"
 #include "model/object/finalizers.h"
 #include "model/object/harm.h"
 #include "model/object/owner.h"
@@ -111,24 +110,13 @@ static model_access_modes_t modes_of(const struct writer_check *check)
 
 /* ---- Workloads */
 
-static bool add_autoscaler(struct writer *writer, struct bytes autoscaler)
+static void add_autoscaler(struct writer *writer,
+                           const struct kube_horizontal_pod_autoscaler_spec *spec)
 {
-    json_auto_t *json = model_body_parse(autoscaler);
-    const int64_t pods_max = field_number(json, "spec.maxReplicas", 0);
-    if (strcmp(field_text(json, "spec.scaleTargetRef.name"), writer->spec.name) == 0 &&
-        strcmp(field_text(json, "spec.scaleTargetRef.kind"),
-               model_kind_info(writer->spec.kind)->name) == 0 &&
-        pods_max > writer->pods_max && pods_max <= UINT32_MAX)
-        writer->pods_max = (uint32_t)pods_max;
-    return true;
-}
-
-static bool visit_autoscaler(void *context, const struct store_object *object)
-{
-    struct writer *writer = context;
-    const char *name = writer->spec.name;
-    return memmem(object->body.data, object->body.size_bytes, name, strlen(name)) == NULL ||
-           add_autoscaler(writer, object->body);
+    if (strcmp(spec->scale_target_ref->name, writer->spec.name) == 0 &&
+        strcmp(spec->scale_target_ref->kind, model_kind_info(writer->spec.kind)->name) == 0 &&
+        spec->max_replicas > writer->pods_max)
+        writer->pods_max = spec->max_replicas;
 }
 
 static void writer_fini(struct writer *writer)
@@ -165,10 +153,10 @@ static bool writer_load(struct api *api, struct bytes body, struct writer *write
     const bool scales = model_kind_info(writer->spec.kind)->scalable;
     writer->pods_max = scales ? writer->spec.replicas : 1;
     if (scales)
-        core_each_object(api->host.core,
-                         model_key_prefix(&model_kind_horizontalpodautoscaler,
-                                          writer->spec.namespace_name, prefix),
-                         visit_autoscaler, writer);
+        CORE_OBJECTS_FOREACH (object, api->host.core,
+                              model_key_prefix(&model_kind_horizontalpodautoscaler,
+                                               writer->spec.namespace_name, prefix))
+            add_autoscaler(writer, KUBE_OF(horizontal_pod_autoscaler, object)->spec);
     return true;
 }
 
@@ -183,14 +171,18 @@ static bool may_mount(const struct store_object *object, const char *claim)
 }
 
 static void each_workload(struct writer_check *check, const char *namespace_name,
-                          bool (*visit)(void *context, const struct store_object *object))
+                          bool (*visit)(struct writer_check *check,
+                                        const struct store_object *object))
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int i = 0; i < MODEL_KINDS_COUNT && !check->has_warned; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
-        if (model_kind_is_workload(kind))
-            core_each_object(check->request->api->host.core,
-                             model_key_prefix(kind, namespace_name, prefix), visit, check);
+        if (!model_kind_is_workload(kind))
+            continue;
+        CORE_OBJECTS_FOREACH (object, check->request->api->host.core,
+                              model_key_prefix(kind, namespace_name, prefix))
+            if (!visit(check, object))
+                break;
     }
 }
 
@@ -213,9 +205,8 @@ static bool are_second_instances(const struct writer *a, const struct writer *b,
 }
 
 /* Warns only about the write that causes the conflict. */
-static bool warn_of_other(void *context, const struct store_object *object)
+static bool warn_of_other(struct writer_check *check, const struct store_object *object)
 {
-    struct writer_check *check = context;
     const struct writer *own = &check->after;
     const char *claim = check->volume->claim;
     struct writer other = {.pods_max = 0};
@@ -314,22 +305,22 @@ static void check_autoscaler(struct writer_check *check, const char *namespace_n
                              struct bytes autoscaler)
 {
     struct api *api = check->request->api;
-    json_auto_t *json = model_body_parse(autoscaler);
-    const struct model_kind_info *kind =
-        model_kind_find(field_text(json, "spec.scaleTargetRef.kind"));
+    KUBE_LOCAL(horizontal_pod_autoscaler, decoded, autoscaler);
+    const struct model_kind_info *kind = model_kind_find(decoded->spec->scale_target_ref->kind);
     struct store_object target;
     if (kind != NULL && kind->scalable &&
-        lookup_object(api->host.core, kind, namespace_name,
-                      field_text(json, "spec.scaleTargetRef.name"), &target) &&
+        lookup_object(api->host.core, kind, namespace_name, decoded->spec->scale_target_ref->name,
+                      &target) &&
         writer_load(api, target.body, &check->before) &&
-        writer_load(api, target.body, &check->after) && add_autoscaler(&check->after, autoscaler))
+        writer_load(api, target.body, &check->after)) {
+        add_autoscaler(&check->after, decoded->spec);
         each_written(check, warn_of_replicas);
+    }
 }
 
 /* Workloads can be created before their PVC, and their pods then start together. */
-static bool check_waiting_workload(void *context, const struct store_object *object)
+static bool check_waiting_workload(struct writer_check *check, const struct store_object *object)
 {
-    struct writer_check *check = context;
     if (may_mount(object, check->new_claim) &&
         writer_load(check->request->api, object->body, &check->after))
         each_written(check, warn_of_replicas);

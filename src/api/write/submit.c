@@ -201,17 +201,16 @@ static void add_companion(struct write *write, const struct store_object *curren
 /* A write that changes nothing must not make a new version by dropping the mark of a rotation. */
 static void keep_reseal_mark(struct write *write, struct buf *sealed)
 {
-    struct store_object current;
+    const struct store_object *current = core_get(write->api->host.core, write->key);
     struct model_reseal change;
-    if (!core_object(write->api->host.core, write->key, &current) ||
-        !model_reseal_read(current.body, &change))
+    if (current == NULL || !model_reseal_read(current->body, &change))
         return;
-    json_auto_t *before = model_stored_parse(current.body.data, current.body.size_bytes);
+    json_auto_t *before = model_body_parse(current->body);
     json_auto_t *after = model_stored_parse(sealed->data, sealed->size_bytes);
     model_reseal_mark(after, change);
     if (json_equal(before, after)) {
         buf_clear(sealed);
-        buf_append(sealed, current.body.data, current.body.size_bytes);
+        buf_append_bytes(sealed, current->body);
     }
 }
 

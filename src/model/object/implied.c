@@ -264,8 +264,10 @@ struct bytes model_template_slice(const struct model_kind_info *kind, struct byt
     if (template_keys(kind) == NULL)
         return (struct bytes){.data = NULL};
     for (const char *const *key = template_keys(kind); *key != NULL; key++)
-        canonical = slice_member(canonical, *key);
-    return kind->standalone ? slice_member(canonical, "spec") : canonical;
+        canonical = slice_from_member(canonical, *key);
+    if (kind->standalone)
+        return slice_member(canonical, "spec");
+    return canonical.data != NULL ? slice_first(canonical) : canonical;
 }
 
 bool model_has_implied(const struct model_kind_info *kind)
