@@ -14,6 +14,7 @@
 #include "lookup/lookup.h"
 #include "model/admission/request.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/implied.h"
@@ -110,6 +111,16 @@ static void add_server_metadata(struct api *api, const struct store_object *obje
         !kind->defines_resource)
         (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(0));
     (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
+}
+
+json_t *present_folded(struct api *api, const struct store_object *object,
+                       const struct model_kind_info *kind)
+{
+    const bool folds =
+        kind->pod_keys != NULL && !kind->standalone && !quarantine_shows_raw(api, object);
+    json_auto_t *json = folds ? model_folded_parse(object->body) : NULL;
+    return present_parsed(api, object, kind,
+                          json_is_object(json) ? json_incref(json) : present_body(api, object));
 }
 
 json_t *present_object(struct api *api, const struct store_object *object,

@@ -130,6 +130,9 @@ json_t *present_object(struct api *api, const struct store_object *object,
 /* Like `present_object`, but completes and returns `json`, a JSON object with the parsed body. */
 json_t *present_parsed(struct api *api, const struct store_object *object,
                        const struct model_kind_info *kind, json_t *json);
+/* A faster `present_object` for a result that becomes JSON text; see `model_folded_parse`. */
+json_t *present_folded(struct api *api, const struct store_object *object,
+                       const struct model_kind_info *kind);
 /* Adds the findings of the kind's `diagnose` hook to `item`, if the client asked for them. Takes
  * ownership of `item`, which may be shared. */
 json_t *present_diagnostics(struct api_request *request, const struct model_kind_info *kind,

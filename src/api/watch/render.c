@@ -266,6 +266,15 @@ static void append_written_status(const struct rendering *rendering, json_t *ite
         append(rendering, CHANGE_MODIFIED, written);
 }
 
+static json_t *find_current(const struct rendering *rendering)
+{
+    const struct model_kind_info *kind = rendering->report->kind;
+    const struct store_object *stored = core_get(rendering->api->host.core, rendering->report->key);
+    return stored != NULL && kind->pod_keys != NULL && !kind->standalone
+               ? present_folded(rendering->api, stored, kind)
+               : unshare(object_find(rendering->api, &rendering->path));
+}
+
 static void render_key(struct api *api, const struct change_report *report,
                        const struct model_key *key)
 {
@@ -276,7 +285,7 @@ static void render_key(struct api *api, const struct change_report *report,
         .now = api_now(api)};
     const struct logged_object *known = known_of(&rendering);
     bool existed = known != NULL ? known->exists : report->existed;
-    json_auto_t *item = unshare(object_find(api, &rendering.path));
+    json_auto_t *item = find_current(&rendering);
     if (report->kind->standalone && known == NULL && item == NULL && !report->vanished &&
         core_get(api->host.core, report->key) == NULL)
         return; /* The mirror of a hidden pod was deleted. */

@@ -104,10 +104,10 @@ static bool creates_no_pods(const struct model_kind_info *info, struct bytes bef
 {
     struct model_workload old, next;
     struct error ignored = ERROR_INIT;
+    if (slice_equal(slice_from_member(before, "spec"), slice_from_member(after, "spec")))
+        return true;
     if (before.data == NULL || !same_template(info, before, after))
         return false;
-    if (slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
-        return true;
     if (model_workload_decode(before, &old, &ignored) < 0)
         return false;
     bool none = model_workload_decode(after, &next, &ignored) == 0;

@@ -25,6 +25,7 @@
 #include "quarantine.h"
 #include "quota_coordinator.h"
 #include "request/failures.h"
+#include "request/media_types.h"
 #include "status/status.h"
 #include "watch/flush.h"
 #include "write.h"
@@ -80,7 +81,8 @@ static void respond_object(const struct write *write, const struct store_object 
     const bool is_created = write->core_request.base_hlc == 0 && !write->is_first_store;
     json_t *json = find_presented(write);
     if (json == NULL)
-        json = present_object(write->api, object, write->path.kind);
+        json = (media_types_prefer_protobuf(write->request) ? present_object : present_folded)(
+            write->api, object, write->path.kind);
     if (dry_run && !deletes)
         computed_fields_add(write->api, &write->path, json);
     if (dry_run && is_created)

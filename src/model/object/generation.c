@@ -26,14 +26,14 @@ static json_t *parse_around_metadata(struct bytes body)
 {
     const struct bytes metadata = slice_member(body, "metadata");
     if (metadata.size_bytes == 0)
-        return model_body_parse(body);
+        return model_folded_parse(body);
     const size_t head_bytes = (size_t)(metadata.data - body.data);
     buf_auto_t text = BUF_INIT;
     buf_append(&text, body.data, head_bytes);
     buf_append_text(&text, "{}");
     buf_append(&text, metadata.data + metadata.size_bytes,
                body.size_bytes - head_bytes - metadata.size_bytes);
-    return model_body_parse(bytes_of_buf(&text));
+    return model_folded_parse(bytes_of_buf(&text));
 }
 
 /* Compares the labels or the annotations, apart from the revision, which the server adds. */

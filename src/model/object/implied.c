@@ -38,7 +38,7 @@ struct implied_table {
     {{"spec", list, "terminationMessagePolicy"}, .value = "File"}
 /* clang-format on */
 
-/* For pods and pod templates. */
+/* For pods and pod templates. `model_folded_parse` must not fold a list that a row leads into. */
 static const struct implied template_rows[] = {
     {{"metadata"}, .value = "{}"},
     {{"spec", "dnsPolicy"}, .value = "ClusterFirst"},

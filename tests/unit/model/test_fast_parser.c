@@ -10,6 +10,7 @@
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
+#include "model/object/implied.h"
 
 static const char *const samples[] = {
     "{\"a\":[1,-20,0,true,false,null,{},[],\"\"],\"b\":{\"c\":\"d\"},\"e\":7}",
@@ -206,6 +207,24 @@ START_TEST(an_outline_lacks_only_the_longest_lists)
 }
 END_TEST
 
+START_TEST(a_folded_object_is_shown_like_a_parsed_one)
+{
+    const struct bytes body = bytes_of_string("{\"forged\":[null,\"1\"],\"spec\":{\"template\":{"
+                                              "\"spec\":{\"containers\":[{\"args\":[\"]\\n\"],"
+                                              "\"env\":[{\"valueFrom\":{\"resourceFieldRef\":{}}}]}"
+                                              "],\"volumes\":[{\"hostPath\":{}}]}}}}");
+    json_auto_t *folded = model_folded_parse(body), *parsed = model_body_parse(body);
+    json_auto_t *copy = json_deep_copy(folded);
+    buf_auto_t text = BUF_INIT;
+    ck_assert(json_equal(copy, folded) && !json_equal(parsed, folded));
+    model_implied_add(&model_kind_deployment, copy);
+    model_implied_add(&model_kind_deployment, parsed);
+    model_json_write(copy, &text);
+    json_auto_t *written = model_body_parse(bytes_of_buf(&text));
+    ck_assert_msg(json_equal(written, parsed), "%s", buf_text(&text));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/fast_parser");
@@ -218,6 +237,7 @@ int main(void)
     tcase_add_test(tcase, a_request_has_limits_and_may_repeat_keys);
     tcase_add_test(tcase, a_copy_shares_no_list_or_map);
     tcase_add_test(tcase, a_list_of_any_strings_is_skipped);
+    tcase_add_test(tcase, a_folded_object_is_shown_like_a_parsed_one);
     tcase_add_test(tcase, strings_of_any_length_are_written_as_in_jansson);
     tcase_add_test(tcase, an_outline_lacks_only_the_longest_lists);
     suite_add_tcase(suite, tcase);

@@ -13,16 +13,21 @@
 #include "json.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_slice.h"
+#include "model/encoding/json_writer.h"
 #include "model/schema/limits.h"
 
 /* Maximum digits of an integer, so that it always fits in json_int_t. */
 #define DIGITS_MAX          18
 #define KEY_SHOWN_BYTES_MAX 320
 
+/* What becomes of the lists that `is_detail` names. */
+enum details { DETAILS_PARSED, DETAILS_EMPTY, DETAILS_FOLDED };
+
 struct parser {
     size_t values_max, depth_max;
     size_t keys_max; /* If not 0, limits and numbers follow the rules of the YAML parser. */
-    bool is_outline, allows_duplicates;
+    enum details details;
+    bool allows_duplicates;
     json_t *duplicates; /* Optional. Receives their paths. */
 
     const char *at, *end;
@@ -236,13 +241,28 @@ static bool is_detail(struct bytes key)
     return false;
 }
 
+/* Returns true if the API may add to the list when it shows it (model/object/implied.h). */
+static bool may_be_completed(struct bytes key, struct bytes list)
+{
+    return bytes_equal_string(key, "managedFields") ||
+           model_json_contains(list, "\"resourceFieldRef\":", 9) ||
+           model_json_contains(list, "\"hostPath\":", 5);
+}
+
 static json_t *take_member_value(struct parser *parser, const struct place *place)
 {
-    if (!parser->is_outline || peek(parser) != '[' || !is_detail(place->key))
+    if (parser->details == DETAILS_PARSED || peek(parser) != '[' || !is_detail(place->key))
         return take_value(parser, place);
     const struct bytes rest = {(const uint8_t *)parser->at, (size_t)(parser->end - parser->at)};
-    parser->at += slice_first(rest).size_bytes;
-    return json_array();
+    const struct bytes list = slice_first(rest);
+    if (parser->details == DETAILS_FOLDED && may_be_completed(place->key, list)) {
+        parser->details = DETAILS_PARSED; /* Nested lists would be scanned again. */
+        json_t *json = take_value(parser, place);
+        parser->details = DETAILS_FOLDED;
+        return json;
+    }
+    parser->at += list.size_bytes;
+    return parser->details == DETAILS_FOLDED ? model_json_fold(list) : json_array();
 }
 
 static bool take_member(struct parser *parser, json_t *object, struct place *place)
@@ -327,28 +347,33 @@ static json_t *parse(struct parser parser, struct bytes text, struct error *erro
     return NULL;
 }
 
-static json_t *parse_stored(struct bytes text, bool is_outline)
+static json_t *parse_stored(struct bytes text, enum details details)
 {
     struct error ignored = ERROR_INIT;
     const struct parser options = {
-        .values_max = SIZE_MAX, .depth_max = JSON_PARSER_MAX_DEPTH, .is_outline = is_outline};
+        .values_max = SIZE_MAX, .depth_max = JSON_PARSER_MAX_DEPTH, .details = details};
     return text.size_bytes > 0 ? parse(options, text, &ignored) : NULL;
 }
 
 json_t *slice_parse(struct bytes value)
 {
-    return parse_stored(value, false);
+    return parse_stored(value, DETAILS_PARSED);
 }
 
 json_t *model_stored_parse(const void *text, size_t size_bytes)
 {
-    json_auto_t *json = parse_stored((struct bytes){text, size_bytes}, false);
+    json_auto_t *json = parse_stored((struct bytes){text, size_bytes}, DETAILS_PARSED);
     return json_is_object(json) || json_is_array(json) ? json_incref(json) : NULL;
 }
 
 json_t *model_outline_parse(struct bytes body)
 {
-    return parse_stored(body, true);
+    return parse_stored(body, DETAILS_EMPTY);
+}
+
+json_t *model_folded_parse(struct bytes body)
+{
+    return parse_stored(body, DETAILS_FOLDED);
 }
 
 json_t *model_parse_lenient(struct bytes text, size_t values_max, size_t keys_max,

@@ -139,8 +139,23 @@ static void put_object(struct writer *writer, json_t *json)
     put_byte(writer, '}');
 }
 
+/* A folded value is a list of this null and the text. Only its address tells it from other nulls,
+ * so no input can forge one. jansson neither copies nor frees it. */
+static const json_t fold_mark = {JSON_NULL, (size_t)-1};
+
+json_t *model_json_fold(struct bytes text)
+{
+    return json_pack("[o, o]", &fold_mark,
+                     json_stringn_nocheck((const char *)text.data, text.size_bytes));
+}
+
 static void put_array(struct writer *writer, const json_t *json)
 {
+    if (json_array_get(json, 0) == &fold_mark) {
+        const json_t *text = json_array_get(json, 1);
+        put(writer, json_text(text), json_string_length(text));
+        return;
+    }
     put_byte(writer, '[');
     for (size_t i = 0, count = json_array_size(json); i < count; i++) {
         if (i > 0)

@@ -24,4 +24,8 @@ json_t *model_json_copy(const json_t *original);
  * code that reads every pod of a namespace cannot afford them. */
 json_t *model_outline_parse(struct bytes body);
 
+/* Like `model_body_parse`, but may keep those lists as text (`model_json_fold`). For code that
+ * changes other parts of a stored object, and writes the result as JSON. */
+json_t *model_folded_parse(struct bytes body);
+
 #endif

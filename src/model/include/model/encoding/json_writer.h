@@ -11,6 +11,9 @@
 void model_json_write(const json_t *json, struct buf *text);
 /* The same with JSON_SORT_KEYS, which is the canonical form. */
 void model_json_write_sorted(const json_t *json, struct buf *text);
+/* Returns a value that these two functions write as `text`, which must be canonical JSON. It can
+ * also be copied, and compared with another such value. Nothing else understands it. */
+json_t *model_json_fold(struct bytes text);
 /* Appends a quoted and escaped string. `value` must be valid UTF-8. */
 void model_json_write_string(struct bytes value, struct buf *text);
 
