@@ -9,8 +9,5 @@
  * the data of one of its PVCs. Each pod is considered alone. O(members). */
 bool core_pod_would_strand(struct core *core, const uint8_t pod_uid[static 16], bool *ret_by_volume,
                            struct buf *why);
-/* Visits the assignments of this node's pods. `visit` must not call the core. */
-void core_each_local_assignment(const struct core *core, core_assignment_visit visit,
-                                void *context);
 
 #endif

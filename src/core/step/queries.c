@@ -128,7 +128,8 @@ void core_each_assignment_of(const struct core *core, const uint8_t workload_uid
     store_each_assignment_of(core->store, workload_uid, visit, context);
 }
 
-void core_each_assignment_after(const struct core *core, const struct store_assignment_cursor *place,
+void core_each_assignment_after(const struct core *core,
+                                const struct store_assignment_cursor *place,
                                 core_assignment_visit visit, void *context)
 {
     store_each_assignment_after(core->store, place, visit, context);
@@ -238,11 +239,6 @@ bool core_pvc_can_bind(struct core *core, const char *pvc_key, uint64_t node, st
 {
     struct control_view view = control_view_of(core);
     return control_pvc_can_bind(&view, pvc_key, node, why);
-}
-
-void core_each_local_assignment(const struct core *core, core_assignment_visit visit, void *context)
-{
-    store_each_assignment_of_node(core->store, core->node, visit, context);
 }
 
 bool core_pod_would_strand(struct core *core, const uint8_t pod_uid[static 16], bool *ret_by_volume,
