@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/harm.h"
 #include "model/object/owner.h"
