@@ -214,7 +214,7 @@ int64_t recorder_replicas(struct api *api, const struct model_kind_info *kind,
     const struct store_object *decision = NULL;
     return model_decision_key(object->key, key) &&
                    (decision = core_get(api->host.core, key)) != NULL
-               ? model_effective_replicas(decision->body, object->body)
+               ? model_effective_replicas(KUBE_OF(scale_decision, decision), object->body)
                : model_stored_replicas(object->body);
 }
 

@@ -26,7 +26,7 @@ void scaled_enrich(struct api *api, const struct store_object *object, json_t *j
     if (decision == NULL)
         return;
     uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
-    uint32_t decided = model_effective_replicas(decision->body, object->body);
+    uint32_t decided = model_effective_replicas(KUBE_OF(scale_decision, decision), object->body);
     (void)json_object_set_new(spec, "replicas", json_integer(decided));
     if (decided == 0 && replicas > 0)
         autoscaled_mark_idle(json, json_sprintf("%u", replicas));
@@ -36,7 +36,8 @@ bool autoscaled_is_idle(struct api *api, const char *key)
 {
     const struct store_object *target = core_get(api->host.core, key),
                               *decision = autoscaled_decision(api, key);
-    return target != NULL && decision != NULL && model_is_idle(decision->body, target->body);
+    return target != NULL && decision != NULL &&
+           model_is_idle(KUBE_OF(scale_decision, decision), target->body);
 }
 
 /* Enough for thousands of workloads. */

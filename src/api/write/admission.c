@@ -283,7 +283,8 @@ static bool raises_decided_count(struct api *api, const char *key, struct bytes 
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_decision_key(key, text))
         return false;
-    const struct bytes decision = object_body(api, text);
+    const struct kube_scale_decision *decision =
+        KUBE_OF(scale_decision, core_get(api->host.core, text));
     return model_effective_replicas(decision, after) > model_effective_replicas(decision, before);
 }
 

@@ -9,8 +9,8 @@
 #include "model/object/scale_decision.h"
 
 /* Returns true if the client asks for another count than the one that it can read. */
-static bool chooses_count(const struct write *write, struct bytes decision, struct bytes before,
-                          struct bytes after)
+static bool chooses_count(const struct write *write, const struct kube_scale_decision *decision,
+                          struct bytes before, struct bytes after)
 {
     const uint32_t shown = model_effective_replicas(decision, before);
     const json_t *applied =
@@ -35,7 +35,7 @@ bool scale_basis_record(struct write *write)
     const struct bytes before = stored != NULL ? stored->body : (struct bytes){.data = NULL};
     uint64_t basis = (uint64_t)model_scale_basis(before);
     const struct store_object *decision = autoscaled_decision(write->api, write->key);
-    const struct bytes decided = decision != NULL ? decision->body : (struct bytes){.data = NULL};
+    const struct kube_scale_decision *decided = KUBE_OF(scale_decision, decision);
     if (decision == NULL && basis == model_stored_replicas(before))
         return true;
     if (stored == NULL || chooses_count(write, decided, before, after)) {

@@ -831,8 +831,8 @@ void version_fini(struct version *version);
 /* Overrides the replica count in `spec` with an autoscaler's decision, if there is one. */
 void workload_apply_autoscaling(const struct store *store, const char *key,
                                 struct model_workload *spec);
-/* Returns the body of the workload's ScaleDecision; empty if it has none. */
-struct bytes workload_decision(const struct store *store, const char *key);
+/* Returns the workload's ScaleDecision; unset if it has none. */
+const struct kube_scale_decision *workload_decision(const struct store *store, const char *key);
 
 /* ---- workload/assignments.c */
 /* Builds a view of the workload's assignments. `spec` must outlive the view. O(assignments of the

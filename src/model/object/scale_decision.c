@@ -76,44 +76,37 @@ int64_t model_scale_basis(struct bytes workload)
     return read_count(workload, "shoal", "basis", model_stored_replicas(workload));
 }
 
-int64_t model_decision_basis(struct bytes decision, int64_t absent)
+int64_t model_decision_basis(const struct kube_scale_decision *decision, int64_t absent)
 {
-    return read_count(decision, "spec", "basis", absent);
+    const int64_t basis = decision->spec->basis;
+    return decision->spec->has_basis && basis >= 0 && basis < INT64_MAX ? basis : absent;
 }
 
-uint32_t model_decided_replicas(struct bytes decision, int64_t basis, uint32_t replicas)
+uint32_t model_decided_replicas(const struct kube_scale_decision *decision, int64_t basis,
+                                uint32_t replicas)
 {
-    const int64_t decided = read_count(decision, "spec", "replicas", replicas);
+    const uint32_t decided = decision->spec->has_replicas ? decision->spec->replicas : replicas;
     const int64_t from = model_decision_basis(decision, basis);
     /* A decision may arrive before the version of the workload from which it was made. */
     const bool applies = from == basis || (from > basis && from >= MODEL_BASIS_ORDERED_MIN);
-    return applies && replicas > 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+    return applies && replicas > 0 && decided <= MODEL_REPLICAS_MAX ? decided : replicas;
 }
 
-uint32_t model_effective_replicas(struct bytes decision, struct bytes workload)
+uint32_t model_effective_replicas(const struct kube_scale_decision *decision, struct bytes workload)
 {
     return model_decided_replicas(decision, model_scale_basis(workload),
                                   model_stored_replicas(workload));
 }
 
-bool model_is_idle(struct bytes decision, struct bytes workload)
+bool model_is_idle(const struct kube_scale_decision *decision, struct bytes workload)
 {
-    return model_spec_is_zero(decision, "replicas") && model_stored_replicas(workload) > 0 &&
-           model_effective_replicas(decision, workload) == 0;
+    return decision->is_set && decision->spec->replicas == 0 &&
+           model_stored_replicas(workload) > 0 && model_effective_replicas(decision, workload) == 0;
 }
 
-bool model_spec_is_zero(struct bytes body, const char *field)
+uint64_t model_decided_node(const struct kube_scale_decision *decision)
 {
-    const struct bytes value = slice_member(slice_from_member(body, "spec"), field);
-    return value.size_bytes == 1 && value.data[0] == '0';
-}
-
-uint64_t model_decided_node(struct bytes body)
-{
-    char text[17];
-    return slice_text(slice_member(slice_from_member(body, "spec"), "node"), text, sizeof(text))
-               ? strtoull(text, NULL, 16)
-               : 0;
+    return strtoull(decision->spec->node, NULL, 16);
 }
 
 void model_restore_idle_replicas(json_t *workload)

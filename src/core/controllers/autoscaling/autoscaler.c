@@ -315,7 +315,7 @@ static void decide_for_model(const struct object_view *view, const struct scale_
                              const struct target_readiness *readiness, struct decision *decision)
 {
     const wall_ms_t requested_wall_ms =
-        decision_of(view->store, target->object->key)->requested_wall_ms;
+        workload_decision(view->store, target->object->key)->spec->requested_wall_ms;
     if (readiness->ready_node != 0)
         return;
     if (decision->is_unused && !readiness->has_unready && is_coordinator(view) &&

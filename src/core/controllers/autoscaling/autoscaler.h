@@ -25,10 +25,6 @@ void decision_write(const struct object_writer *writer, const struct store_objec
                     const struct store_object *target, const struct decision *decision,
                     uint32_t current);
 
-/* decisions.c: returns the stored decision for a target. It may be unset. */
-const struct kube_scale_decision_spec *decision_of(const struct store *store,
-                                                   const char *target_key);
-
 /* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early` is that of
  * the report. */
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,

@@ -76,15 +76,6 @@ static json_t *decision_spec(const struct decision *decision, struct bytes targe
                                          : NULL);
 }
 
-const struct kube_scale_decision_spec *decision_of(const struct store *store,
-                                                   const char *target_key)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    return KUBE_OF(scale_decision,
-                   model_decision_key(target_key, key) ? store_object(store, key) : NULL)
-        ->spec;
-}
-
 /* Returns true if a decision that does not change the count must be written anyway. */
 static bool needs_refresh(const struct control_view *view, const struct store_object *stored,
                           struct bytes body)

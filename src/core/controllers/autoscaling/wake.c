@@ -20,7 +20,8 @@ static void override_decision(const struct reconcile_context *ctx,
     struct object_outcome outcome = {.failed = false};
     struct object_writer writer = {
         .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
-    decision.metrics = slice_parse(decision_of(ctx->view->store, target->key)->current_metrics);
+    decision.metrics =
+        slice_parse(workload_decision(ctx->view->store, target->key)->spec->current_metrics);
     memcpy(writer.uid, autoscaler->uid, sizeof(writer.uid));
     if (model_key_parse(autoscaler->key, &writer.key))
         decision_write(&writer, autoscaler, target, &decision, UINT32_MAX);
@@ -51,13 +52,12 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct control_workload *workload = workload_find(ctx->control, target->uid);
     const bool is_model = workload != NULL && workload->yielding.is_model;
-    const struct bytes before = workload_decision(ctx->view->store, target->key);
+    const struct kube_scale_decision *before = workload_decision(ctx->view->store, target->key);
     /* A node that is not synchronized could overwrite a higher count. A periodic report also has
      * the requests that a model served before it yielded. */
     if (!model_decision_key(target->key, key) || !ctx->view->may_heal || (is_model && !is_early))
         return;
-    const bool lacks_pod = is_model &&
-                           decision_of(ctx->view->store, target->key)->requested_wall_ms == 0 &&
+    const bool lacks_pod = is_model && before->spec->requested_wall_ms == 0 &&
                            count_model_pods(ctx->view->store, target->uid).active_count == 0;
     if (!lacks_pod && !model_is_idle(before, target->body))
         return;
@@ -106,9 +106,9 @@ static const struct store_object *autoscaler_of_model(const struct store *store,
     if (!workload->spec_valid || workload->terminating || !workload->has_devices ||
         !model_key_kind(workload->key)->scalable)
         return NULL;
-    const struct bytes decision = workload_decision(store, workload->key);
+    const struct kube_scale_decision *decision = workload_decision(store, workload->key);
     const struct store_object *owner =
-        decision.size_bytes > 0 && model_owners_of(decision, owners) > 0
+        decision->is_set && model_owners_of(decision->json, owners) > 0
             ? store_object_by_uid(store, owners[0].uid)
             : NULL;
     if (owner != NULL)
@@ -149,7 +149,8 @@ void autoscaler_follow_model(const struct reconcile_context *ctx, struct control
                                             .reason = "a pod has yielded its devices",
                                             .node = control->config.node});
     } else if (pods.started_count == 0) {
-        workload->yielding.requested_wall_ms = decision_of(store, workload->key)->requested_wall_ms;
+        workload->yielding.requested_wall_ms =
+            workload_decision(store, workload->key)->spec->requested_wall_ms;
         workload->yielding.precedes_until_boot_ms = before.precedes_until_boot_ms;
     }
 }
@@ -186,7 +187,7 @@ static void note_abandoned(void *context, const char *key)
     char target_key[MODEL_KEY_TEXT_BYTES_MAX];
     if (object != NULL && model_decision_target(key, target_key) &&
         strcmp(target_key, abandoned->target_key) != 0 &&
-        model_spec_is_zero(object->body, "replicas"))
+        KUBE_OF(scale_decision, object)->spec->replicas == 0)
         (void)snprintf(abandoned->found, sizeof(abandoned->found), "%s", key);
 }
 

@@ -5,19 +5,19 @@
 #include "model/object/scale_decision.h"
 #include "templates/retention.h"
 
-struct bytes workload_decision(const struct store *store, const char *key)
+const struct kube_scale_decision *workload_decision(const struct store *store, const char *key)
 {
     char decision[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object =
         model_decision_key(key, decision) ? store_object(store, decision) : NULL;
-    return object != NULL ? object->body : (struct bytes){.data = NULL};
+    return KUBE_OF(scale_decision, object);
 }
 
 void workload_apply_autoscaling(const struct store *store, const char *key,
                                 struct model_workload *spec)
 {
-    const struct bytes decision = workload_decision(store, key);
-    const struct store_object *target = decision.size_bytes > 0 ? store_object(store, key) : NULL;
+    const struct kube_scale_decision *decision = workload_decision(store, key);
+    const struct store_object *target = decision->is_set ? store_object(store, key) : NULL;
     if (target != NULL)
         spec->replicas =
             model_decided_replicas(decision, model_scale_basis(target->body), spec->replicas);

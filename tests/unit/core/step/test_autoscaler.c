@@ -304,8 +304,8 @@ END_TEST
 
 START_TEST(a_decision_may_arrive_before_its_basis)
 {
-    const struct bytes decision =
-        bytes_of_string("{\"spec\":{\"basis\":5000000000,\"replicas\":7}}");
+    KUBE_LOCAL(scale_decision, decision,
+               bytes_of_string("{\"spec\":{\"basis\":5000000000,\"replicas\":7}}"));
     ck_assert_uint_eq(model_decided_replicas(decision, 2, 2), 7);
     ck_assert_uint_eq(model_decided_replicas(decision, 5000000001, 2), 2);
 }

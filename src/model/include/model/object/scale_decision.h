@@ -20,22 +20,22 @@ bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEX
 /* A workload's basis identifies the last choice of a count by a user. It is `shoal.basis`, which
  * clients neither see nor write, or else the stored count. Values from this one on are ordered. */
 #define MODEL_BASIS_ORDERED_MIN ((int64_t)1 << 32)
-/* Here and below, both bodies are canonical, and `decision` is empty if there is none. */
+/* Here and below, `workload` is canonical, and `decision` is unset if there is none. */
 int64_t model_scale_basis(struct bytes workload);
 /* Returns the basis from which the decision was made, or `absent`. */
-int64_t model_decision_basis(struct bytes decision, int64_t absent);
+int64_t model_decision_basis(const struct kube_scale_decision *decision, int64_t absent);
 /* Returns the decision's count, or `replicas` if that is 0 or a user has overridden the decision.
  */
-uint32_t model_decided_replicas(struct bytes decision, int64_t basis, uint32_t replicas);
+uint32_t model_decided_replicas(const struct kube_scale_decision *decision, int64_t basis,
+                                uint32_t replicas);
 uint32_t model_stored_replicas(struct bytes workload);
-uint32_t model_effective_replicas(struct bytes decision, struct bytes workload);
+uint32_t model_effective_replicas(const struct kube_scale_decision *decision,
+                                  struct bytes workload);
 /* Returns true if the autoscaler, and not a user, has scaled the workload to zero. */
-bool model_is_idle(struct bytes decision, struct bytes workload);
-/* Returns true if the canonical `body` has a `spec.FIELD` of 0. */
-bool model_spec_is_zero(struct bytes body, const char *field);
+bool model_is_idle(const struct kube_scale_decision *decision, struct bytes workload);
 /* Returns the node that should run the target's first pod, because it ran the last one before the
  * target was scaled to zero. Returns 0 if there is none. */
-uint64_t model_decided_node(struct bytes body);
+uint64_t model_decided_node(const struct kube_scale_decision *decision);
 
 /* A decision that lacked a metric has "failure": {"type", "cause", "since"}, with the type of that
  * metric, one of these causes, and the time in milliseconds. */
