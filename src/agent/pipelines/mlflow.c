@@ -72,8 +72,8 @@ static void record_outcome(const struct mlflow_export *task)
     const struct kube_pipeline_run_progress *stored =
         KUBE_OF(pipeline_run_progress, core_get(agent->core, task->progress_key));
     bool sent = error->code == ERROR_NONE;
-    if (stored->status->is_set) {
-        json_auto_t *progress = slice_parse(stored->json);
+    json_auto_t *progress = slice_parse(stored->json);
+    if (progress != NULL && stored->status->is_set) {
         (void)json_object_set_new(progress, "status",
                                   model_mlflow_note(stored->status, sent ? task->run_id : NULL,
                                                     error->message, agent_now().wall_ms));

@@ -34,10 +34,17 @@ wall_ms_t model_mlflow_due(const struct kube_pipeline_run *run,
     return sent->last_attempt_time_wall_ms + pause_ms;
 }
 
+/* The decoder accepts text that the parser rejects, such as duplicate keys. */
+static json_t *copy_status(const struct kube_pipeline_run_status *status)
+{
+    json_t *copy = slice_parse(status->json);
+    return copy != NULL ? copy : json_object();
+}
+
 json_t *model_mlflow_begin(const struct kube_pipeline_run_status *status, wall_ms_t now_wall_ms)
 {
     json_int_t attempts = status->mlflow->attempts + 1;
-    json_t *next = slice_parse(status->json);
+    json_t *next = copy_status(status);
     char time[TIMESTAMP_TEXT_BYTES_MAX];
     model_json_put(next, "mlflow",
                    json_pack("{s:I, s:s}", "attempts", attempts, "startTime",
@@ -61,7 +68,7 @@ json_t *model_mlflow_note(const struct kube_pipeline_run_status *status, const c
                           const char *problem, wall_ms_t now_wall_ms)
 {
     json_int_t attempts = status->mlflow->is_set ? status->mlflow->attempts : 1;
-    json_t *next = slice_parse(status->json);
+    json_t *next = copy_status(status);
     char time[TIMESTAMP_TEXT_BYTES_MAX];
     json_t *sent =
         model_json_require(json_pack("{s:I, s:s}", "attempts", attempts, "lastAttemptTime",

@@ -181,7 +181,8 @@ static void add_variable(json_t *container, const char *name, const char *value)
 
 static json_t *template_of(const char *run, const struct kube_pipeline_step *step)
 {
-    json_t *template = step->template->is_set ? slice_parse(step->template->json) : json_object();
+    json_t *template = slice_parse(step->template->json);
+    template = template != NULL ? template : json_object();
     json_t *containers = field_at(template, "spec.containers");
     json_t *labels = json_pack("{s:s, s:s}", MODEL_LABEL_RUN, run, MODEL_LABEL_STEP, step->name);
     JSON_ARRAY_FOREACH (container, containers) {
