@@ -240,18 +240,6 @@ struct companions {
     json_t *paths;   /* The set of host paths that are mounted together with it. */
 };
 
-static bool note_mounts(void *context, const struct runtime_pod *pod)
-{
-    struct companions *companions = context;
-    json_auto_t *paths = json_object();
-    for (size_t i = 0; i < pod->volumes_count; i++)
-        if (pod->volumes[i].kind == RUNTIME_VOLUME_HOST_PATH)
-            (void)json_object_set_new(paths, pod->volumes[i].host_path, json_true());
-    if (json_object_get(paths, buf_text(&companions->path)) != NULL)
-        (void)json_object_update(companions->paths, paths);
-    return true;
-}
-
 static bool add_companion(void *context, const struct store_object *pvc)
 {
     struct companions *companions = context;
@@ -274,7 +262,14 @@ static void add_companions(struct batch *batch)
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (find_data(agent, batch_claim(batch), &companions.path))
-        runtime_each_active_pod(agent->runtime, note_mounts, &companions);
+        RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime) {
+            json_auto_t *paths = json_object();
+            for (size_t i = 0; i < pod->volumes_count; i++)
+                if (pod->volumes[i].kind == RUNTIME_VOLUME_HOST_PATH)
+                    (void)json_object_set_new(paths, pod->volumes[i].host_path, json_true());
+            if (json_object_get(paths, buf_text(&companions.path)) != NULL)
+                (void)json_object_update(companions.paths, paths);
+        }
     if (json_object_size(companions.paths) > 1 && model_key_parse(batch_claim(batch), &key))
         core_each_object(
             agent->core,

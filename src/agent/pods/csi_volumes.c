@@ -296,15 +296,6 @@ int csi_volumes_confirm(void *user, const struct runtime_pod *pod, struct error 
     return 0;
 }
 
-static bool republish_pod(void *context, const struct runtime_pod *running)
-{
-    struct error error = ERROR_INIT;
-    if (has_external_volume(running) && publish_running(context, running, true, &error) < 0)
-        agent_warn("pod %s/%s: cannot publish again: %s", running->namespace_name, running->name,
-                   error.message);
-    return true;
-}
-
 void csi_volumes_republish(struct agent *agent)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -312,8 +303,14 @@ void csi_volumes_republish(struct agent *agent)
     CORE_OBJECTS_FOREACH (object, agent->core,
                           model_key_prefix(&model_kind_csidriver, NULL, prefix))
         found = found || KUBE_OF(csi_driver, object)->spec->requires_republish;
-    if (found)
-        runtime_each_active_pod(agent->runtime, republish_pod, agent);
+    if (!found)
+        return;
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime) {
+        struct error error = ERROR_INIT;
+        if (has_external_volume(pod) && publish_running(agent, pod, true, &error) < 0)
+            agent_warn("pod %s/%s: cannot publish again: %s", pod->namespace_name, pod->name,
+                       error.message);
+    }
 }
 
 int csi_volumes_expand(struct agent *agent, const char *claim_key, struct error *error)
@@ -330,17 +327,13 @@ int csi_volumes_expand(struct agent *agent, const char *claim_key, struct error 
 
 /* ---- Unmounting */
 
-static bool list_active(void *context, const struct runtime_pod *pod)
-{
-    return json_object_set_new(context, pod->id, json_true()) == 0;
-}
-
 void csi_volumes_release(struct agent *agent)
 {
     if (agent->csi == NULL || !csi_has_volumes(agent->csi))
         return;
     json_auto_t *ids = json_object();
-    runtime_each_active_pod(agent->runtime, list_active, ids);
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
+        (void)json_object_set_new(ids, pod->id, json_true());
     for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;) {
         char id[RUNTIME_POD_ID_CHARS + 1];
         pod_id_format(pod->uid, id);
@@ -350,69 +343,50 @@ void csi_volumes_release(struct agent *agent)
     csi_retain(agent->csi, ids);
 }
 
-struct driver_search {
-    const char *pod_id;
-    bool found;
-};
-
 /* A driver passes its mounts to the host, and has at least one of the kubelet's directories. */
-static bool find_driver_pod(void *context, const struct runtime_pod *pod)
+static bool is_driver(const struct runtime_pod *pod)
 {
-    struct driver_search *search = context;
     bool has_directory = false, propagates = false;
-    if (strcmp(pod->id, search->pod_id) != 0)
-        return true;
     for (size_t i = 0; i < pod->volumes_count; i++)
         has_directory |= pod->volumes[i].host_path != NULL && !pod->volumes[i].is_external &&
                          string_has_prefix(pod->volumes[i].host_path, CSI_KUBELET_DIR);
     for (size_t i = 0; i < pod->containers_count; i++)
         for (size_t k = 0; k < pod->containers[i].mounts_count; k++)
             propagates |= pod->containers[i].mounts[k].propagation == RUNTIME_PROPAGATION_NODE;
-    search->found = has_directory && propagates;
-    return false;
+    return has_directory && propagates;
 }
 
 bool csi_volumes_may_need(struct agent *agent, const char *pod_id)
 {
-    struct driver_search search = {.pod_id = pod_id};
     if (agent->csi != NULL && csi_has_volumes(agent->csi))
-        runtime_each_active_pod(agent->runtime, find_driver_pod, &search);
-    return search.found;
-}
-
-struct unmount_estimate {
-    struct agent *agent;
-    uint64_t time_ms;
-};
-
-static bool estimate_pod(void *context, const struct runtime_pod *running)
-{
-    struct unmount_estimate *estimate = context;
-    uint8_t uid[16];
-    pod_id_parse(running->id, uid);
-    const struct agent_pod *pod = agent_pod_find(estimate->agent, uid);
-    const struct wire_assignment *assignment = core_assignment_of_pod(estimate->agent->core, uid);
-    /* A pod drains its connections before the agent is told to stop it. */
-    if (has_external_volume(running) &&
-        ((pod != NULL && pod->state == AGENT_POD_STOPPING) ||
-         (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)))
-        estimate->time_ms =
-            max_u64(estimate->time_ms, running->grace_ms + (uint64_t)UNMOUNT_MS_MAX);
-    return true;
+        RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
+            if (strcmp(pod->id, pod_id) == 0)
+                return is_driver(pod);
+    return false;
 }
 
 static void estimate_volume(void *context, const struct csi_volume_state *volume)
 {
-    struct unmount_estimate *estimate = context;
+    uint64_t *time_ms = context;
     if (!volume->is_needed)
-        estimate->time_ms = max_u64(estimate->time_ms, UNMOUNT_MS_MAX);
+        *time_ms = max_u64(*time_ms, UNMOUNT_MS_MAX);
 }
 
 uint64_t csi_volumes_unmount_ms(struct agent *agent)
 {
-    struct unmount_estimate estimate = {.agent = agent};
+    uint64_t time_ms = 0;
     csi_volumes_release(agent); /* A pod stops being active some time before that is reported. */
-    runtime_each_active_pod(agent->runtime, estimate_pod, &estimate);
-    csi_each_volume(agent->csi, estimate_volume, &estimate);
-    return estimate.time_ms;
+    RUNTIME_ACTIVE_PODS_FOREACH (running, agent->runtime) {
+        uint8_t uid[16];
+        pod_id_parse(running->id, uid);
+        const struct agent_pod *pod = agent_pod_find(agent, uid);
+        const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
+        /* A pod drains its connections before the agent is told to stop it. */
+        if (has_external_volume(running) &&
+            ((pod != NULL && pod->state == AGENT_POD_STOPPING) ||
+             (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)))
+            time_ms = max_u64(time_ms, running->grace_ms + (uint64_t)UNMOUNT_MS_MAX);
+    }
+    csi_each_volume(agent->csi, estimate_volume, &time_ms);
+    return time_ms;
 }

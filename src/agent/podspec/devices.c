@@ -142,7 +142,6 @@ json_t *devices_labels(const struct agent *agent, const json_t *previous)
 
 /* The runtime's limits on pods and containers bound the size. */
 struct held {
-    const struct agent *agent;
     struct device_holder *holders; /* Their lists are borrowed. */
     size_t count, capacity;
     bool has_terminating; /* One of the holders is about to release its devices. */
@@ -166,27 +165,21 @@ static void add_holder(void *user, struct device_holder holder)
     held->holders[held->count++] = holder;
 }
 
-static bool add_held(void *user, const struct runtime_pod *pod)
-{
-    struct held *held = user;
-    for (size_t i = 0; i < pod->containers_count; i++) {
-        const struct runtime_container *container = &pod->containers[i];
-        if (container->allocated_devices_count == 0)
-            continue;
-        add_holder(held, (struct device_holder){container->allocated_devices,
-                                                container->allocated_devices_count,
-                                                container->devices, container->devices_count});
-        held->has_terminating = held->has_terminating || is_about_to_release(held->agent, pod);
-    }
-    return true;
-}
-
 /* Lists everything that holds devices on this node, apart from the reservations of `pod_id`. The
  * caller frees `holders`. */
 static struct held find_held(const struct agent *agent, const char *pod_id)
 {
-    struct held held = {.agent = agent};
-    runtime_each_active_pod(agent->runtime, add_held, &held);
+    struct held held = {0};
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
+        for (size_t i = 0; i < pod->containers_count; i++) {
+            const struct runtime_container *container = &pod->containers[i];
+            if (container->allocated_devices_count == 0)
+                continue;
+            add_holder(&held, (struct device_holder){container->allocated_devices,
+                                                     container->allocated_devices_count,
+                                                     container->devices, container->devices_count});
+            held.has_terminating = held.has_terminating || is_about_to_release(agent, pod);
+        }
     device_plugins_each_reservation(agent->devices->plugins, pod_id, add_holder, &held);
     return held;
 }

@@ -117,20 +117,14 @@ static size_t host_usage_hour(void *context, const char *namespace_name, const c
     return runtime_usage_history(agent->runtime, namespace_name, name, since_s, ret_points);
 }
 
-struct container_search {
-    const char *pod_id, *name;
-    const struct runtime_container *found;
-};
-
-static bool find_gpu_container(void *context, const struct runtime_pod *pod)
+static const struct runtime_container *find_gpu_container(const struct agent *agent,
+                                                          const char *pod_id, const char *name)
 {
-    struct container_search *search = context;
-    if (strcmp(pod->id, search->pod_id) != 0)
-        return true;
-    for (size_t i = 0; i < pod->containers_count; i++)
-        if (strcmp(pod->containers[i].name, search->name) == 0)
-            search->found = &pod->containers[i];
-    return false;
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
+        for (size_t i = 0; i < pod->containers_count && strcmp(pod->id, pod_id) == 0; i++)
+            if (strcmp(pod->containers[i].name, name) == 0)
+                return &pod->containers[i];
+    return NULL;
 }
 
 static json_t *measured(int64_t value)
@@ -142,16 +136,16 @@ static json_t *host_usage_gpus(void *context, const char *pod_id, const char *co
 {
     const struct agent *agent = context;
     const struct device_table *table = &agent->devices->table;
-    struct container_search search = {pod_id, container, NULL};
+    const struct runtime_container *found = NULL;
     json_t *gpus = json_array();
     if (pod_id != NULL && table->gpus_count > 0)
-        runtime_each_active_pod(agent->runtime, find_gpu_container, &search);
+        found = find_gpu_container(agent, pod_id, container);
     for (size_t i = 0; i < table->gpus_count; i++) {
         const struct device_gpu *gpu = &table->gpus[i];
         if (!gpu->is_present ||
-            (pod_id != NULL && (search.found == NULL ||
-                                !device_nodes_contain(search.found->devices,
-                                                      search.found->devices_count, &gpu->node))))
+            (pod_id != NULL &&
+             (found == NULL ||
+              !device_nodes_contain(found->devices, found->devices_count, &gpu->node))))
             continue;
         (void)json_array_append_new(
             gpus, json_pack("{s:s, s:s, s:o*, s:o*, s:o*}", "id", gpu->bus, "model", gpu->model,

@@ -30,8 +30,6 @@ struct hooked_pod {
 struct capture_hooks {
     LIST_ENTRY(capture_hooks) in_volumes;
     struct agent *agent;
-    const char *const *paths;
-    size_t paths_count;
     struct hooked_pod *pods;
     size_t pods_count, pods_capacity;
     struct error invalid; /* A pod's annotations cannot be used. */
@@ -94,17 +92,6 @@ static void add_pod(struct capture_hooks *hooks, const struct runtime_pod *pod)
     read_hooks(hooks, pod, hooked);
 }
 
-static bool add_writer(void *context, const struct runtime_pod *pod)
-{
-    struct capture_hooks *hooks = context;
-    size_t i = 0;
-    while (i < hooks->paths_count && !runtime_pod_writes_to(pod, hooks->paths[i]))
-        i++;
-    if (i < hooks->paths_count)
-        add_pod(hooks, pod);
-    return hooks->invalid.code == ERROR_NONE;
-}
-
 static struct capture_hooks *create(struct agent *agent)
 {
     struct capture_hooks *hooks = MEM_NEW(struct capture_hooks);
@@ -117,9 +104,13 @@ static struct capture_hooks *create(struct agent *agent)
 struct capture_hooks *capture_hooks_new(struct agent *agent, const char *const *paths, size_t count)
 {
     struct capture_hooks *hooks = create(agent);
-    hooks->paths = paths;
-    hooks->paths_count = count;
-    runtime_each_active_pod(agent->runtime, add_writer, hooks);
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime) {
+        size_t i = 0;
+        while (i < count && !runtime_pod_writes_to(pod, paths[i]))
+            i++;
+        if (i < count && hooks->invalid.code == ERROR_NONE)
+            add_pod(hooks, pod);
+    }
     return hooks;
 }
 
@@ -310,7 +301,6 @@ void capture_hooks_hurry(struct capture_hooks *hooks)
 /* ---- Post hooks that the previous agent did not finish */
 
 struct resumption {
-    struct agent *agent;
     size_t pending_count;
     void (*done)(void *user);
     void *user;
@@ -334,26 +324,20 @@ static void on_resumed(void *context)
     count_down(resumption);
 }
 
-static bool resume_pod(void *context, const struct runtime_pod *pod)
-{
-    struct resumption *resumption = context;
-    char path[PATH_MAX];
-    if (access(marker_of(resumption->agent, pod->id, path), F_OK) < 0)
-        return true;
-    struct capture_hooks *hooks = create(resumption->agent);
-    add_pod(hooks, pod);
-    hooks->reached_count = 1;
-    hooks->resumption = resumption;
-    resumption->pending_count++;
-    capture_hooks_run_post(hooks, &hooks->invalid, on_resumed, hooks);
-    return true;
-}
-
 void capture_hooks_resume(struct agent *agent, void (*done)(void *user), void *user)
 {
     struct resumption *resumption = MEM_NEW(struct resumption);
-    *resumption =
-        (struct resumption){.agent = agent, .pending_count = 1, .done = done, .user = user};
-    runtime_each_active_pod(agent->runtime, resume_pod, resumption);
+    *resumption = (struct resumption){.pending_count = 1, .done = done, .user = user};
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime) {
+        char path[PATH_MAX];
+        if (access(marker_of(agent, pod->id, path), F_OK) < 0)
+            continue;
+        struct capture_hooks *hooks = create(agent);
+        add_pod(hooks, pod);
+        hooks->reached_count = 1;
+        hooks->resumption = resumption;
+        resumption->pending_count++;
+        capture_hooks_run_post(hooks, &hooks->invalid, on_resumed, hooks);
+    }
     count_down(resumption);
 }

@@ -18,7 +18,6 @@
 struct group {
     const char **paths;
     size_t count, capacity;
-    const char *current; /* The path whose pods are being visited. */
     bool has_writer;
 };
 
@@ -38,26 +37,20 @@ static void add_path(struct group *group, const char *path)
     group->paths[group->count++] = path;
 }
 
-static bool add_volumes(void *context, const struct runtime_pod *pod)
-{
-    struct group *group = context;
-    if (!runtime_pod_writes_to(pod, group->current))
-        return true;
-    group->has_writer = true;
-    for (size_t i = 0; i < pod->volumes_count; i++)
-        if (pod->volumes[i].persistent && pod->volumes[i].host_path != NULL &&
-            runtime_pod_writes_volume(pod, &pod->volumes[i]))
-            add_path(group, pod->volumes[i].host_path);
-    return true;
-}
-
 static struct group find_group(struct agent *agent, const char *path)
 {
     struct group group = {.count = 0};
     add_path(&group, path);
     for (size_t i = 0; i < group.count; i++) {
-        group.current = group.paths[i];
-        runtime_each_active_pod(agent->runtime, add_volumes, &group);
+        RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime) {
+            if (!runtime_pod_writes_to(pod, group.paths[i]))
+                continue;
+            group.has_writer = true;
+            for (size_t k = 0; k < pod->volumes_count; k++)
+                if (pod->volumes[k].persistent && pod->volumes[k].host_path != NULL &&
+                    runtime_pod_writes_volume(pod, &pod->volumes[k]))
+                    add_path(&group, pod->volumes[k].host_path);
+        }
     }
     return group;
 }

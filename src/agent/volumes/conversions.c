@@ -114,15 +114,15 @@ static void await_mirrors(struct conversion *conversion)
     }
 }
 
-static bool check_pod(void *context, const struct runtime_pod *pod)
+static void check_pods(struct agent *agent, struct conversion *conversion)
 {
-    struct conversion *conversion = context;
-    for (size_t i = 0; i < pod->volumes_count && pod->restart_policy != RUNTIME_RESTART_ALWAYS; i++)
-        if (pod->volumes[i].host_path != NULL &&
-            strcmp(pod->volumes[i].host_path, buf_text(&conversion->path)) == 0)
-            (void)error_set(&conversion->error, ERROR_UNAVAILABLE,
-                            "pod %s uses it, and must first run to completion", pod->name);
-    return true;
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
+        for (size_t i = 0; i < pod->volumes_count && pod->restart_policy != RUNTIME_RESTART_ALWAYS;
+             i++)
+            if (pod->volumes[i].host_path != NULL &&
+                strcmp(pod->volumes[i].host_path, buf_text(&conversion->path)) == 0)
+                (void)error_set(&conversion->error, ERROR_UNAVAILABLE,
+                                "pod %s uses it, and must first run to completion", pod->name);
 }
 
 /* Reserves the volume in the same step, so that no such pod can start afterward. */
@@ -135,7 +135,7 @@ static void check_and_reserve(void *owner, void *context)
     else if (!is_still_wanted(conversion) || volume_is_reserved(agent, conversion->volume.pvc))
         (void)error_set(&conversion->error, ERROR_CONFLICT, "the PVC has changed meanwhile");
     else
-        runtime_each_active_pod(agent->runtime, check_pod, conversion);
+        check_pods(agent, conversion);
     conversion->has_stopped_pods = conversion->error.code == ERROR_NONE;
     if (conversion->has_stopped_pods)
         volume_reservation_hold(agent, &conversion->volume);
@@ -245,7 +245,7 @@ bool conversions_start(struct agent *agent, const char *claim_key, enum conversi
     memcpy(conversion->volume.name, bound.binding.volume, sizeof(conversion->volume.name));
     (void)snprintf(conversion->volume.pvc, sizeof(conversion->volume.pvc), "%s", claim_key);
     LIST_INSERT_HEAD(&agent->volumes->conversions, conversion, in_volumes);
-    runtime_each_active_pod(agent->runtime, check_pod, conversion);
+    check_pods(agent, conversion);
     (void)snprintf(message, sizeof(message),
                    "moving the data to a dedicated file system, because %s. Its pods restart once",
                    cause == CONVERSION_NEEDED ? "its snapshots would freeze the pods for too long"

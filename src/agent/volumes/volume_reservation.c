@@ -28,7 +28,6 @@ struct volume_reservation {
 /* The pod with the longest grace period among those that have the volume. */
 struct last_user {
     const struct api_volume_assignment *assignment;
-    const char *path;
     char name[MODEL_NAME_CHARS_MAX + 1]; /* "" if there is none. */
     uint32_t grace_ms;
     bool is_unknown; /* The agent is stopping, and its pods outlive it. */
@@ -53,18 +52,6 @@ void volume_reservation_hold(struct agent *agent, const struct api_volume_assign
     LIST_INSERT_HEAD(&agent->volumes->reservations, reservation, link);
 }
 
-static bool note_last_user(void *context, const struct runtime_pod *pod)
-{
-    struct last_user *user = context;
-    for (size_t i = 0; i < pod->volumes_count; i++)
-        if (pod->volumes[i].host_path != NULL && pod->grace_ms >= user->grace_ms &&
-            strcmp(pod->volumes[i].host_path, user->path) == 0) {
-            (void)snprintf(user->name, sizeof(user->name), "%s", pod->name);
-            user->grace_ms = pod->grace_ms;
-        }
-    return true;
-}
-
 static void reserve_and_stop(void *owner, void *context)
 {
     struct agent *agent = owner;
@@ -73,10 +60,16 @@ static void reserve_and_stop(void *owner, void *context)
     volume_reservation_hold(agent, user->assignment);
     volume_facts_stop_users(agent, user->assignment->name);
     volume_data_path(agent->options->data_dir, user->assignment->name, &path);
-    user->path = buf_text(&path);
     user->is_unknown = agent->closing;
-    if (!user->is_unknown)
-        runtime_each_active_pod(agent->runtime, note_last_user, user);
+    if (user->is_unknown)
+        return;
+    RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
+        for (size_t i = 0; i < pod->volumes_count; i++)
+            if (pod->volumes[i].host_path != NULL && pod->grace_ms >= user->grace_ms &&
+                strcmp(pod->volumes[i].host_path, buf_text(&path)) == 0) {
+                (void)snprintf(user->name, sizeof(user->name), "%s", pod->name);
+                user->grace_ms = pod->grace_ms;
+            }
 }
 
 int volume_reservation_begin(struct agent *agent, const struct api_volume_assignment *assignment,

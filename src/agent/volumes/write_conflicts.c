@@ -21,7 +21,6 @@ struct search {
     /* Indexed by volume; 0 for a volume that is not a PVC. */
     model_access_modes_t modes[RUNTIME_VOLUMES_MAX];
     struct error *error;
-    bool found;
 };
 
 /* How another pod relates to the starting pod. */
@@ -100,9 +99,8 @@ static const char *conflict_of(struct search *search, size_t index, const struct
                                                                        : NULL;
 }
 
-static bool check_pod(void *context, const struct runtime_pod *other)
+static bool has_conflict(struct search *search, const struct runtime_pod *other)
 {
-    struct search *search = context;
     const struct runtime_pod *own = &search->podspec->pod;
     for (size_t i = 0; i < own->volumes_count && strcmp(own->id, other->id) != 0; i++)
         for (size_t k = 0; k < other->volumes_count; k++) {
@@ -114,10 +112,9 @@ static bool check_pod(void *context, const struct runtime_pod *other)
                 continue;
             (void)error_set(search->error, ERROR_CONFLICT, "volume %s is in use by pod %s, %s",
                             own->volumes[i].name, other->name, why);
-            search->found = true;
-            return false;
+            return true;
         }
-    return true;
+    return false;
 }
 
 static model_access_modes_t modes_of(const struct agent *agent, const char *namespace_name,
@@ -137,7 +134,7 @@ int writers_admit(struct agent *agent, const struct podspec *podspec, struct err
 {
     const struct model_pod *spec = &podspec->spec;
     struct search search = {.agent = agent, .podspec = podspec, .error = error};
-    bool has_data = false;
+    bool has_data = false, found = false;
     for (size_t i = 0; i < spec->volumes_count; i++) {
         enum model_volume_kind kind = spec->volumes[i].kind;
         has_data = has_data || kind == MODEL_VOLUME_CLAIM || kind == MODEL_VOLUME_HOST_PATH ||
@@ -146,7 +143,8 @@ int writers_admit(struct agent *agent, const struct podspec *podspec, struct err
     }
     wire_arena_init(&search.arena, TAG_ARENA_BYTES_MAX);
     if (has_data && decode_tag(&search, &podspec->pod, &search.own))
-        runtime_each_active_pod(agent->runtime, check_pod, &search);
+        RUNTIME_ACTIVE_PODS_FOREACH (pod, agent->runtime)
+            found = found || has_conflict(&search, pod);
     wire_arena_fini(&search.arena);
-    return search.found ? -1 : 0;
+    return found ? -1 : 0;
 }

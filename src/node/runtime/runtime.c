@@ -542,15 +542,16 @@ void runtime_each_pod_using_path(struct runtime *runtime, const char *host_path,
             visit(context, pod->spec.id, pod->spec.grace_ms);
 }
 
-void runtime_each_active_pod(struct runtime *runtime,
-                             bool (*visit)(void *context, const struct runtime_pod *pod),
-                             void *context)
+const struct runtime_pod *runtime_next_active_pod(struct runtime *runtime,
+                                                  const struct runtime_pod *after)
 {
-    struct managed_pod *pod;
-    RB_FOREACH (pod, pod_tree, &runtime->pods)
-        if (!pod->gone && pod->stage != POD_REST && pod->cut != CUT_EXITED &&
-            !visit(context, &pod->spec))
-            return;
+    struct managed_pod *pod =
+        after == NULL ? RB_MIN(pod_tree, &runtime->pods)
+                      : RB_NEXT(pod_tree, &runtime->pods,
+                                (void *)((uintptr_t)after - offsetof(struct managed_pod, spec)));
+    while (pod != NULL && (pod->gone || pod->stage == POD_REST || pod->cut == CUT_EXITED))
+        pod = RB_NEXT(pod_tree, &runtime->pods, pod);
+    return pod != NULL ? &pod->spec : NULL;
 }
 
 size_t runtime_pods_count(const struct runtime *runtime)

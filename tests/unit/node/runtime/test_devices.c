@@ -63,19 +63,10 @@ static struct runtime_hook *add_hook(struct rig_spec *spec, enum runtime_hook_st
     return &hooks[at];
 }
 
-static bool note_active(void *user, const struct runtime_pod *pod)
-{
-    (void)pod;
-    *(bool *)user = true;
-    return false;
-}
-
 static bool is_idle(struct rig *on, void *user)
 {
-    bool is_active = false;
     (void)user;
-    runtime_each_active_pod(on->runtime, note_active, &is_active);
-    return !is_active;
+    return runtime_next_active_pod(on->runtime, NULL) == NULL;
 }
 
 /* Runs pod 1 until it has released its devices, and returns how its container ended. */

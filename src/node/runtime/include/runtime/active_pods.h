@@ -4,11 +4,13 @@
 
 #include "runtime/runtime.h"
 
-/* Calls `visit` for each active pod. A pod is active from runtime_start_pod() until its cgroup is
- * permanently empty and its hooks have ended, so terminating pods count. `visit` returns false to
- * stop and must not call the runtime. O(pods). */
-void runtime_each_active_pod(struct runtime *runtime,
-                             bool (*visit)(void *context, const struct runtime_pod *pod),
-                             void *context);
+/* A pod is active from runtime_start_pod() until its cgroup is permanently empty and its hooks have
+ * ended, so terminating pods count. The body must not remove pods. O(pods). */
+#define RUNTIME_ACTIVE_PODS_FOREACH(pod, runtime)                                                  \
+    for (const struct runtime_pod *pod = NULL;                                                     \
+         (pod = runtime_next_active_pod(runtime, pod)) != NULL;)
+/* `after` is NULL or the previous result. */
+const struct runtime_pod *runtime_next_active_pod(struct runtime *runtime,
+                                                  const struct runtime_pod *after);
 
 #endif
