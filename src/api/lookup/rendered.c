@@ -121,8 +121,9 @@ static bool decrypt_part(struct api *api, const struct rendered *rendered, enum 
     json_t *sealed = part == PRESENTED_WHOLE ? tree : metadata;
     if (vault_open(&api->host, rendered->key, sealed, &ERROR_INIT) == 0)
         return true;
-    const struct store_object *stored = core_get(api->host.core, rendered->key);
-    return stored != NULL && bytes_equal(stored->body, rendered->body);
+    struct store_object stored;
+    return core_raw_object(api->host.core, rendered->key, &stored) &&
+           bytes_equal(stored.body, rendered->body);
 }
 
 json_t *presented_tree(struct api *api, const struct model_kind_info *kind, struct presented item,

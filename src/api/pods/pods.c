@@ -207,27 +207,28 @@ static void add_deletion(const struct wire_assignment *assignment, json_t *metad
                                                : 0));
 }
 
-/* Says why a pod has no node, or what it waits for while its node is unreachable. Otherwise NULL.
- */
-static const char *why_of(struct api *api, const struct wire_assignment *state,
-                          const struct store_object *object, char text[static WHY_BYTES_MAX])
+static bool is_node_lost(const struct wire_assignment *state)
 {
-    const bool is_unscheduled = state->node == 0;
-    if (pod_has_ended(state) || (!is_unscheduled && !bytes_equal_string(state->reason, "NodeLost")))
-        return NULL;
-    const uint8_t *uid = is_unscheduled && object != NULL ? object->uid : state->slot.workload_uid;
-    const char *why =
-        core_why_pending(api->host.core, uid, state->slot.ordinal, text, WHY_BYTES_MAX);
-    return is_unscheduled || why[0] != '\0' ? why : NULL;
+    return bytes_equal_string(state->reason, "NodeLost");
 }
 
-static void add_why(const struct wire_assignment *state, const struct store_object *object,
-                    struct bytes message, json_t *status)
+/* Says why a pod has no node, or what it waits for while its node is unreachable. That reads other
+ * assignments, which can overwrite the strings of `state`. */
+static void add_why(struct api *api, const struct wire_assignment *state,
+                    const struct store_object *object, const char *why, json_t *status)
 {
     static const char *const reasons[] = {[MODEL_HOLD_NONE] = "Unschedulable",
                                           [MODEL_HOLD_GATES] = "SchedulingGated",
                                           [MODEL_HOLD_SCHEDULER] = "WaitingForScheduler"};
-    (void)json_object_set_new(status, "message", present_text(message));
+    char text[WHY_BYTES_MAX];
+    if (pod_has_ended(state) || (state->node != 0 && !is_node_lost(state)))
+        return;
+    const struct bytes message =
+        bytes_of_string(why != NULL ? why
+                                    : core_why_pending(api->host.core, state->slot.workload_uid,
+                                                       state->slot.ordinal, text, sizeof(text)));
+    if (state->node == 0 || message.size_bytes > 0)
+        (void)json_object_set_new(status, "message", present_text(message));
     if (state->node != 0)
         return;
     json_t *scheduled = json_array_get(json_object_get(status, "conditions"), 0);
@@ -245,7 +246,8 @@ struct pod_parts {
     const struct store_object *object; /* A standalone Pod, or the mirror of a workload's pod. */
     bool is_deleted;                   /* The store no longer has `object`. */
     enum wire_pod_phase shared_phase;  /* What the pod has reached on any node. */
-    const char *key, *node_name, *why;
+    const char *key, *node_name;
+    const char *why; /* NULL unless the pod waits for a node. */
     struct presented result;
 };
 
@@ -325,8 +327,7 @@ static json_t *build(const struct pod_parts *parts, const struct wire_assignment
     json_auto_t *running = running_version(parts);
     json_t *status =
         pod_status(api, state, running != NULL ? json_object_get(running, "spec") : spec);
-    if (parts->why != NULL)
-        add_why(state, parts->object, bytes_of_string(parts->why), status);
+    add_why(api, state, parts->object, parts->why, status);
     (void)json_object_set_new(pod, "status", status);
     status_overlay(api, &model_kind_pod, pod);
     return pod;
@@ -405,7 +406,8 @@ static struct presented reuse_or_build(const struct pod_parts *parts,
     struct api *api = parts->listing->api;
     struct model_key account;
     buf_auto_t inputs = BUF_INIT;
-    if (!parts->listing->takes_text || parts->is_deleted || !put_pod_inputs(parts, state, &inputs))
+    if (!parts->listing->takes_text || parts->is_deleted || is_node_lost(state) ||
+        !put_pod_inputs(parts, state, &inputs))
         return (struct presented){.tree = build(parts, state)};
     struct rendered *known = rendered_find(api, parts->key, bytes_of_buf(&inputs));
     if (known != NULL)
@@ -434,7 +436,9 @@ static json_t *present_state(void *context, const struct wire_assignment *state,
     }
     parts.node_name =
         node_name[0] == '\0' && shown.node != 0 ? nodes_name(api, shown.node, node) : node_name;
-    parts.why = why_of(api, &shown, parts.object, why);
+    if (shown.node == 0 && !pod_has_ended(&shown) && parts.object != NULL)
+        parts.why = core_why_pending(api->host.core, parts.object->uid, shown.slot.ordinal, why,
+                                     sizeof(why));
     ((struct pod_parts *)context)->result = reuse_or_build(&parts, &shown);
     return NULL;
 }

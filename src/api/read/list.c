@@ -134,15 +134,17 @@ static struct presented prepare(struct list_response *list_response, struct pres
 
 static void put_prepared(struct list_response *list_response, unsigned tag, struct presented item)
 {
-    if (item.text == NULL) {
-        conversion_queue_push(list_response->queue, tag, item.tree);
+    const struct view *view = &list_response->view;
+    struct api *api = list_response->request->api;
+    /* Rows and metadata are much smaller than objects, so a remainder holds more of them. */
+    if (item.text == NULL || view->table || view->partial) {
+        conversion_queue_push(list_response->queue, tag, view_tree(view, api, item));
     } else if (tag == TAG_REMAINDER) {
         remainder_add_shared(list_response->remainder, item.text);
         presented_release(item);
     } else {
         put_separator(list_response);
-        (void)view_list_item(&list_response->view, list_response->request->api, item,
-                             &list_response->text);
+        (void)view_list_item(view, api, item, &list_response->text);
     }
 }
 
