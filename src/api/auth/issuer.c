@@ -7,12 +7,11 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
+#include "model/kube/shoal.h"
 
 #define ISSUER_SCHEME        "https://"
 #define ISSUER_URL_CHARS_MAX 255
@@ -131,10 +130,7 @@ void issuer_append_url(struct api *api, struct buf *url)
 {
     const struct store_object *object =
         lookup_get(api->host.core, &model_kind_namespace, "", ISSUER_NAMESPACE);
-    json_auto_t *json =
-        object != NULL ? model_stored_parse(object->body.data, object->body.size_bytes) : NULL;
-    const char *given =
-        json_text(json_object_get(field_at(json, "metadata.annotations"), ISSUER_ANNOTATION));
+    const char *given = model_pairs_text(&KUBE_METADATA(object)->annotations, ISSUER_ANNOTATION);
     buf_append_text(url, issuer_url_is_valid(given) ? given : TOKEN_ISSUER);
 }
 

@@ -12,7 +12,7 @@
 #include "events.h"
 #include "lookup/lookup.h"
 #include "model/decode/ingress.h"
-#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "pod_facts.h"
@@ -328,11 +328,12 @@ void api_record_event(struct api *api, const struct effect *effect)
 
 void record_stopped(struct api *api, const char *key)
 {
-    char reason[512];
     const struct store_object *ingress = core_get(api->host.core, key);
-    if (ingress != NULL && ingress->version.node == relay_self(api) &&
-        slice_text(slice_annotation(ingress->body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
-                   sizeof(reason)))
+    if (ingress == NULL || ingress->version.node != relay_self(api))
+        return;
+    const char *reason =
+        model_pairs_get(&KUBE_METADATA(ingress)->annotations, MODEL_ANNOTATION_CANARY_STOPPED);
+    if (reason != NULL && strlen(reason) < 512)
         emit_workload(api, ingress, true, "CanaryStopped", reason);
 }
 

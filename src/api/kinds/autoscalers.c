@@ -8,6 +8,8 @@
 #include "lookup/lookup.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "scale.h"
@@ -75,19 +77,19 @@ static void show_limit(const char *limit, wall_ms_t since_wall_ms, json_t *statu
                             since_wall_ms);
 }
 
-static void show_decision(struct api *api, const struct store_object *decision, json_t *status)
+static void show_decision(const struct store_object *decision, json_t *status)
 {
-    json_auto_t *json = present_body(api, decision);
-    const json_t *failure = field_at(json, "spec.failure");
+    const struct kube_scale_decision_spec *spec = KUBE_OF(scale_decision, decision)->spec;
+    const struct kube_scale_decision_failure *failure = spec->failure;
     buf_auto_t reason = BUF_INIT;
-    buf_printf(&reason, "FailedGet%sMetric", field_text(failure, "type"));
-    (void)json_object_set(status, "currentMetrics", field_at(json, "spec.currentMetrics"));
-    (void)present_condition(
-        status, "ScalingActive", failure == NULL,
-        failure == NULL ? "ValidMetricFound" : buf_text(&reason), field_text(json, "spec.reason"),
-        (wall_ms_t)field_number(failure, "since", (int64_t)decision->created_wall_ms));
-    if (failure == NULL)
-        show_limit(field_text(json, "spec.limit"), decision->created_wall_ms, status);
+    buf_printf(&reason, "FailedGet%sMetric", failure->type);
+    (void)json_object_set_new(status, "currentMetrics", slice_parse(spec->current_metrics));
+    (void)present_condition(status, "ScalingActive", !failure->is_set,
+                            failure->is_set ? buf_text(&reason) : "ValidMetricFound", spec->reason,
+                            failure->since_wall_ms != 0 ? failure->since_wall_ms
+                                                        : decision->created_wall_ms);
+    if (!failure->is_set)
+        show_limit(spec->limit, decision->created_wall_ms, status);
 }
 
 /* Fills in the autoscaler's status from `target`, the Scale of the scaled object. Only a failed
@@ -115,7 +117,7 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
         (void)present_condition(status, "ScalingActive", false, "AmbiguousSelector",
                                 "another autoscaler controls the same target", created_wall_ms);
     else if (has_decision)
-        show_decision(api, decision, status);
+        show_decision(decision, status);
     else
         (void)present_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
                                 "no metrics are available for the target's pods yet",

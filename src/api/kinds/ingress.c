@@ -20,6 +20,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/status_register.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
@@ -44,9 +45,9 @@ bool ingress_is_auth_server(const struct core *core, const char *namespace_name,
 {
     const struct store_object *service =
         lookup_get(core, &model_kind_service, namespace_name, name);
-    return service != NULL &&
-           bytes_equal_string(slice_annotation(service->body, MODEL_ANNOTATION_AUTH_SERVER),
-                              "\"true\"");
+    return strcmp(
+               model_pairs_text(&KUBE_METADATA(service)->annotations, MODEL_ANNOTATION_AUTH_SERVER),
+               "true") == 0;
 }
 
 /* Returns true if the addresses in the status are Shoal's to report. Shoal also serves classes that

@@ -2,10 +2,9 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "custom/definitions.h"
 #include "kinds.h"
-#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/finalizers.h"
 #include "model/object/namespace.h"
 
@@ -21,10 +20,7 @@ struct remaining {
 
 static bool count_object(struct remaining *remaining, const struct store_object *object)
 {
-    json_auto_t *names =
-        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "finalizers"));
-    JSON_ARRAY_FOREACH (item, names) {
-        const char *name = json_text(item);
+    KUBE_FOREACH (name, KUBE_METADATA(object)->finalizers) {
         json_int_t count = json_integer_value(json_object_get(remaining->finalizers, name));
         if (count > 0 || json_object_size(remaining->finalizers) < FINALIZERS_NAMED_MAX)
             (void)json_object_set_new(remaining->finalizers, name, json_integer(count + 1));
@@ -92,8 +88,7 @@ json_t *namespace_status(struct api *api, const struct store_object *object)
     if (!model_deletion_of(object->body).marked)
         return json_pack("{s:s}", "phase", "Active");
     json_t *list = json_array();
-    json_auto_t *since =
-        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "deletionTimestamp"));
+    json_auto_t *since = present_time(KUBE_METADATA(object)->deletion_timestamp_wall_ms);
     describe_remaining(api, strrchr(object->key, '/') + 1, &problems[CONDITIONS_COUNT - 2],
                        &problems[CONDITIONS_COUNT - 1]);
     for (size_t i = 0; i < CONDITIONS_COUNT; i++) {

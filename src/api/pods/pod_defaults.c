@@ -3,12 +3,11 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/bytes.h"
 #include "base/json_ensure.h"
 #include "base/json_foreach.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 
 /* Clients recognize the volume by its prefix. Kubernetes appends five random characters. */
 #define VOLUME_NAME "kube-api-access-shoal"
@@ -46,7 +45,8 @@ static bool wants_token(struct api *api, const char *namespace_name, const json_
     const struct store_object *account =
         lookup_get(api->host.core, &model_kind_serviceaccount, namespace_name,
                    name[0] != '\0' ? name : "default");
-    return account == NULL || !bytes_equal_string(slice_member(account->body, setting), "false");
+    const struct kube_service_account *value = KUBE_OF(service_account, account);
+    return !value->has_automount_service_account_token || value->automount_service_account_token;
 }
 
 /* Returns true if the container mounts something at or below the token's path. */

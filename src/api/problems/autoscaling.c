@@ -5,6 +5,7 @@
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "model/kube/shoal.h"
 #include "model/object/scale_decision.h"
 #include "scan.h"
 
@@ -25,10 +26,11 @@ static enum hint hint_of_metric(struct problem_scan *scan, const struct store_ob
         return HINT_NONE;
     json_decref(target.scale);
     const struct store_object *decision = autoscaled_decision(scan->api, target.key);
-    json_auto_t *json = decision != NULL ? present_body(scan->api, decision) : NULL;
-    const char *cause = field_text(json, "spec.failure.cause");
+    const struct kube_scale_decision_failure *failure =
+        KUBE_OF(scale_decision, decision)->spec->failure;
+    const char *cause = failure->cause;
     const wall_ms_t since_wall_ms =
-        (wall_ms_t)field_number(json, "spec.failure.since", (int64_t)object->created_wall_ms);
+        failure->since_wall_ms != 0 ? failure->since_wall_ms : object->created_wall_ms;
     if (strcmp(cause, MODEL_CAUSE_NO_REQUEST) == 0)
         return HINT_AUTOSCALER_REQUEST;
     return strcmp(cause, MODEL_CAUSE_NO_READY_POD) != 0 &&

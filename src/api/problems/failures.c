@@ -6,8 +6,7 @@
 #include <string.h>
 
 #include "lookup/lookup.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/kube/shoal.h"
 #include "model/object/failure_record.h"
 #include "model/units/timestamp.h"
 #include "scan.h"
@@ -36,65 +35,57 @@ static const struct scheduled_kind {
      HINT_PIPELINE_FAILED},
 };
 
-static json_t *failures_of(const struct problem_scan *scan, const char *owner_key,
-                           const uint8_t uid[static 16])
+static const struct kube_failure_record *
+failures_of(const struct problem_scan *scan, const char *owner_key, const uint8_t uid[static 16])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *record =
-        core_get(scan->api->host.core, model_failure_key(owner_key, uid, key));
-    return record != NULL ? model_body_parse(record->body) : NULL;
-}
-
-static wall_ms_t failure_time(const json_t *record, const char *name)
-{
-    return (wall_ms_t)field_number(record, name, 0);
+    return KUBE_OF(failure_record,
+                   core_get(scan->api->host.core, model_failure_key(owner_key, uid, key)));
 }
 
 /* ---- Crashes */
 
-/* Returns the workload's record if it is a problem now, or NULL. The assignments of a workload are
- * adjacent, so it is read once in a scan. */
-static const json_t *crashes_of(struct problem_scan *scan, const struct wire_assignment *assignment)
+/* Returns the workload's record if it is a problem now, or NULL. */
+static const struct kube_failure_record *crashes_of(struct problem_scan *scan,
+                                                    const struct wire_assignment *assignment)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
-    if (memcmp(scan->crashes_workload_uid, assignment->slot.workload_uid, 16) != 0) {
-        memcpy(scan->crashes_workload_uid, assignment->slot.workload_uid, 16);
-        (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
-                       (const char *)assignment->workload_key.data);
-        json_decref(scan->crashes);
-        scan->crashes = failures_of(scan, key, assignment->slot.workload_uid);
-    }
-    const wall_ms_t until_wall_ms = failure_time(scan->crashes, "until");
+    (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
+                   (const char *)assignment->workload_key.data);
+    const struct kube_failure_record *record =
+        failures_of(scan, key, assignment->slot.workload_uid);
     /* A time that is further ahead comes from a wrong clock. */
-    return now_wall_ms < until_wall_ms && until_wall_ms < now_wall_ms + 2 * MODEL_CRASH_MEMORY_MS
-               ? scan->crashes
+    return now_wall_ms < record->until_wall_ms &&
+                   record->until_wall_ms < now_wall_ms + 2 * MODEL_CRASH_MEMORY_MS
+               ? record
                : NULL;
 }
 
-static void add_crashes(struct problem_scan *scan, const json_t *record, struct finding finding)
+static void add_crashes(struct problem_scan *scan, const struct kube_failure_record *record,
+                        struct finding finding)
 {
     buf_auto_t label = BUF_INIT, message = BUF_INIT;
     char time[TIMESTAMP_TEXT_BYTES_MAX];
-    const char *reason = field_text(record, "reason");
+    const char *reason = record->reason;
     const bool is_oom = strcmp(reason, "OOMKilled") == 0;
-    finding.container = field_text(record, "container");
-    finding.other = field_text(record, "pod");
+    finding.container = record->container;
+    finding.other = record->pod;
     buf_printf(&label, "%s/%s", finding.kind->singular, finding.name);
-    buf_printf(&message, "restarted at least %" PRId64 " times; container %s of pod %s last ",
-               field_number(record, "count", 0), finding.container, finding.other);
+    buf_printf(&message, "restarted at least %" PRIu64 " times; container %s of pod %s last ",
+               record->count, finding.container, finding.other);
     if (is_oom)
         buf_append_text(&message, "ran out of memory (OOMKilled)");
     else if (strcmp(reason, "Unhealthy") == 0)
         buf_append_text(&message, "failed its liveness probe");
     else
-        buf_printf(&message, "exited with code %" PRId64, field_number(record, "exitCode", 0));
-    buf_printf(&message, " at %s", timestamp_format(failure_time(record, "last"), time));
+        buf_printf(&message, "exited with code %" PRId64, record->exit_code);
+    buf_printf(&message, " at %s", timestamp_format(record->last_wall_ms, time));
     finding.label = buf_text(&label);
     finding.message = buf_text(&message);
     finding.hint = is_oom ? HINT_REPEATED_OOM : HINT_NONE;
     finding.other_kind = &model_kind_pod;
-    finding.is_routine = field_true(record, "loops"); /* PodsNotReady has the alert. */
+    finding.is_routine = record->loops; /* PodsNotReady has the alert. */
     scan_add(scan, &finding);
 }
 
@@ -110,17 +101,15 @@ const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assign
                              struct finding base)
 {
     char template[17];
-    const json_t *record = crashes_of(scan, assignment);
+    const struct kube_failure_record *record = crashes_of(scan, assignment);
     if (record == NULL)
         return NULL;
     (void)snprintf(template, sizeof(template), "%016" PRIx64, assignment->template_hash);
     if (assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
-        assignment->phase > WIRE_POD_PHASE_RUNNING ||
-        strcmp(field_text(record, "template"), template) != 0)
+        assignment->phase > WIRE_POD_PHASE_RUNNING || strcmp(record->template, template) != 0)
         return NULL;
     const bool is_rapid =
-        !field_true(record, "loops") &&
-        failure_time(record, "until") <= failure_time(record, "last") + RAPID_CRASHES_MS;
+        !record->loops && record->until_wall_ms <= record->last_wall_ms + RAPID_CRASHES_MS;
     base.type = is_rapid ? &rapid_crashes : &slow_crashes;
     if (scan_find(scan, &base) == NULL)
         add_crashes(scan, record, base);
@@ -154,9 +143,7 @@ void schedule_find(struct problem_scan *scan, struct finding *finding)
             memcmp(object->uid, owners[0].uid, sizeof(object->uid)) != 0)
             return;
         const struct scheduled_kind *scheduled = scheduled_kind_of(object->key);
-        json_auto_t *record =
-            scheduled != NULL ? failures_of(scan, object->key, object->uid) : NULL;
-        if (record != NULL) {
+        if (scheduled != NULL && failures_of(scan, object->key, object->uid)->is_set) {
             finding->schedule.reason = scheduled->type.reason;
             finding->schedule.kind = scheduled->kind;
             (void)snprintf(finding->schedule.name, sizeof(finding->schedule.name), "%s",
@@ -172,24 +159,26 @@ void diagnose_schedule(struct problem_scan *scan, const struct store_object *obj
     buf_auto_t label = BUF_INIT, message = BUF_INIT;
     char time[TIMESTAMP_TEXT_BYTES_MAX], retry[32];
     const struct scheduled_kind *scheduled = scheduled_kind_of(object->key);
-    json_auto_t *record = scheduled != NULL ? failures_of(scan, object->key, object->uid) : NULL;
-    const wall_ms_t succeeded_wall_ms = failure_time(record, "succeeded");
-    const wall_ms_t failed_wall_ms = failure_time(record, "failed");
-    const wall_ms_t overdue_wall_ms = failure_time(record, "overdue");
+    if (scheduled == NULL)
+        return;
+    const struct kube_failure_record *record = failures_of(scan, object->key, object->uid);
+    const wall_ms_t succeeded_wall_ms = record->succeeded_wall_ms;
+    const wall_ms_t failed_wall_ms = record->failed_wall_ms;
+    const wall_ms_t overdue_wall_ms = record->overdue_wall_ms;
     const bool is_overdue = overdue_wall_ms != 0 && scan_now_wall_ms(scan) >= overdue_wall_ms;
     if (failed_wall_ms <= succeeded_wall_ms && !is_overdue)
         return;
     /* A suspension acknowledges the earlier failures, but not those of later manual runs. */
-    json_auto_t *json = model_body_parse(object->body);
-    if (field_at(json, "spec.schedule") == NULL ||
-        (field_true(json, "spec.suspend") && failed_wall_ms <= object->version.hlc >> 16))
+    const struct kube_cron_job_spec *spec =
+        KUBE_OF(cron_job, object)->spec; /* Also fits a Pipeline. */
+    if (spec->schedule[0] == '\0' || (spec->suspend && failed_wall_ms <= object->version.hlc >> 16))
         return;
     if (failed_wall_ms > succeeded_wall_ms) {
-        buf_printf(&message, "run %s failed at %s", field_text(record, "failedRun"),
+        buf_printf(&message, "run %s failed at %s", record->failed_run,
                    timestamp_format(failed_wall_ms, time));
     } else {
         buf_printf(&message, "the run that was due at %s has not finished or not started",
-                   timestamp_format(failure_time(record, "due"), time));
+                   timestamp_format(record->due_wall_ms, time));
         base.hint = scheduled->overdue_hint;
     }
     if (succeeded_wall_ms != 0)

@@ -7,7 +7,7 @@
 #include "base/utf8.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/pod/compose_settings.h"
 #include "scan.h"
 
@@ -167,8 +167,7 @@ static bool is_composed(const struct problem_scan *scan, const struct finding *f
         (object = lookup_get(scan->api->host.core, finding->kind, finding->namespace_name,
                              finding->name)) == NULL)
         return false;
-    const struct bytes labels = slice_member(slice_from_member(object->body, "metadata"), "labels");
-    return slice_member(labels, MODEL_LABEL_COMPOSE_PROJECT).size_bytes > 0;
+    return model_pairs_get(&KUBE_METADATA(object)->labels, MODEL_LABEL_COMPOSE_PROJECT) != NULL;
 }
 
 static void set_hint(const struct problem_scan *scan, json_t *detail, const struct finding *finding)

@@ -18,6 +18,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/volume.h"
 #include "scan.h"
 #include "shoal/quarantine.h"
@@ -316,8 +317,7 @@ static void diagnose_claim(const struct running_pod *pod, const char *name)
         add_need(pod, finding, "is gone, so the pod writes to a deleted volume");
     } else if (is_replaced(pod, pvc)) {
         add_need(pod, finding, "was replaced, but the pod still writes to the old volume");
-    } else if (slice_member(slice_from_member(pvc->body, "metadata"), "deletionTimestamp")
-                   .size_bytes > 0) {
+    } else if (KUBE_METADATA(pvc)->deletion_timestamp_wall_ms != 0) {
         finding.type = &volume_deleting;
         add_need(pod, finding, "is being deleted, and is removed as soon as its pods stop");
     }

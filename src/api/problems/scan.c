@@ -146,6 +146,5 @@ void problem_scan_free(struct problem_scan *scan)
     json_decref(scan->disrupted_namespaces);
     json_decref(scan->client_problems);
     json_decref(scan->needs);
-    json_decref(scan->crashes);
     mem_free(scan);
 }

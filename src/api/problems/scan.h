@@ -34,9 +34,6 @@ struct problem_scan {
     /* What the versions of one workload need, by their hashes (needs.c). */
     json_t *needs;
     uint8_t needs_workload_uid[16];
-    /* The failure record of one workload, or NULL (failures.c). */
-    json_t *crashes;
-    uint8_t crashes_workload_uid[16];
 };
 
 /* Initialize it without designators, so that the compiler rejects a type without a hint. */
@@ -144,7 +141,8 @@ void diagnose_schedule(struct problem_scan *scan, const struct store_object *obj
 
 /* ---- workloads.c */
 void diagnose_assignments(struct problem_scan *scan);
-void diagnose_pod(struct problem_scan *scan, const struct store_object *object, struct finding base);
+void diagnose_pod(struct problem_scan *scan, const struct store_object *object,
+                  struct finding base);
 void diagnose_workload(struct problem_scan *scan, const struct store_object *object,
                        struct finding base);
 /* Attributes failing pods to the node that is down while another workload of their namespace, such
@@ -156,7 +154,8 @@ void diagnose_autoscaler(struct problem_scan *scan, const struct store_object *o
                          struct finding base);
 
 /* ---- volumes.c */
-void diagnose_pvc(struct problem_scan *scan, const struct store_object *object, struct finding base);
+void diagnose_pvc(struct problem_scan *scan, const struct store_object *object,
+                  struct finding base);
 
 /* ---- csi.c */
 void diagnose_attachment(struct problem_scan *scan, const struct store_object *object,
