@@ -186,9 +186,9 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name)
     else if ((object = lookup_get(api->host.core, &model_kind_priorityclass, "", name)) != NULL)
         search.priority = model_priority_read(object->body);
     else
-        CORE_OBJECTS_FOREACH (object, api->host.core,
+        CORE_OBJECTS_FOREACH (class, api->host.core,
                               model_key_prefix(&model_kind_priorityclass, NULL, prefix))
-            note_default(&search, object);
+            note_default(&search, class);
     return json_pack("{s:i, s:s, s:s*}", "priority", (int)search.priority.value, "preemptionPolicy",
                      search.priority.preempts ? "PreemptLowerPriority" : "Never",
                      "priorityClassName",

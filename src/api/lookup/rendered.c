@@ -13,6 +13,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
+#include "shoal/quarantine.h"
+#include "store/quarantine.h"
 
 /* An entry that was used this recently is not evicted. A list that is larger than the cache would
  * otherwise displace each entry before it is used again. */
@@ -147,6 +149,8 @@ struct rendered_entry {
     struct rendered *text;
     char *other_key;
     uint64_t other_stamp;
+    uint64_t epoch;      /* The `store_objects_epoch` at which all inputs were last compared. */
+    bool is_expected;    /* A quick hit is being checked. */
     size_t inputs_bytes; /* The inputs follow this struct. */
     size_t size_bytes;
     boot_ms_t used_boot_ms;
@@ -204,27 +208,55 @@ static bool shrink(struct api *api, size_t limit_bytes, uint64_t unused_ms)
     return true;
 }
 
-/* Returns a new reference, or NULL. Then the cache has no entry for `key`. */
-static struct rendered *find_current(struct api *api, const char *key, struct bytes inputs)
+/* Creates the cache on first use. */
+static struct rendered_entry *find_entry(struct api *api, const char *key)
 {
     if (api->rendered == NULL) {
         api->rendered = MEM_NEW(struct rendered_cache);
         TAILQ_INIT(&api->rendered->by_use);
     }
-    struct rendered_cache *cache = api->rendered;
-    struct rendered_entry *entry =
-        RB_FIND(rendered_entries, &cache->by_key, &(struct rendered_entry){.key = key});
+    return RB_FIND(rendered_entries, &api->rendered->by_key, &(struct rendered_entry){.key = key});
+}
+
+static bool starts_with_inputs(const struct rendered_entry *entry, struct bytes inputs)
+{
+    return entry->inputs_bytes >= inputs.size_bytes &&
+           memcmp(entry + 1, inputs.data, inputs.size_bytes) == 0;
+}
+
+static struct rendered *use_entry(struct api *api, struct rendered_entry *entry)
+{
+    entry->epoch = store_objects_epoch(core_store(api->host.core));
+    entry->is_expected = false;
+    entry->used_boot_ms = api_now(api).boot_ms;
+    TAILQ_REMOVE(&api->rendered->by_use, entry, by_use);
+    TAILQ_INSERT_TAIL(&api->rendered->by_use, entry, by_use);
+    return rendered_hold(entry->text);
+}
+
+/* Returns a new reference, or NULL. Then the cache has no entry for `key`. */
+static struct rendered *find_current(struct api *api, const char *key, struct bytes inputs)
+{
+    struct rendered_entry *entry = find_entry(api, key);
     if (entry == NULL)
         return NULL;
-    if (!bytes_equal((struct bytes){(const uint8_t *)(entry + 1), entry->inputs_bytes}, inputs) ||
-        entry->other_stamp != stamp_at(api, entry->other_key)) {
-        evict(cache, entry);
+    if (entry->is_expected ||
+        (entry->inputs_bytes == inputs.size_bytes && starts_with_inputs(entry, inputs) &&
+         entry->other_stamp == stamp_at(api, entry->other_key)))
+        return use_entry(api, entry);
+    evict(api->rendered, entry);
+    return NULL;
+}
+
+struct rendered *rendered_find_quickly(struct api *api, const char *key, struct bytes first_inputs)
+{
+    struct rendered_entry *entry = find_entry(api, key);
+    if (entry == NULL || entry->epoch == 0 ||
+        entry->epoch != store_objects_epoch(core_store(api->host.core)) ||
+        !starts_with_inputs(entry, first_inputs))
         return NULL;
-    }
-    entry->used_boot_ms = api_now(api).boot_ms;
-    TAILQ_REMOVE(&cache->by_use, entry, by_use);
-    TAILQ_INSERT_TAIL(&cache->by_use, entry, by_use);
-    return rendered_hold(entry->text);
+    entry->is_expected = CHECKS_HITS;
+    return CHECKS_HITS ? NULL : use_entry(api, entry);
 }
 
 struct rendered *rendered_find(struct api *api, const char *key, struct bytes inputs)
@@ -242,16 +274,16 @@ static void add_entry(struct api *api, struct rendered *text, struct bytes input
         return;
     struct rendered_entry *entry = mem_alloc(1, sizeof(*entry) + inputs.size_bytes);
     *entry = (struct rendered_entry){.key = text->key,
-                                     .text = rendered_hold(text),
+                                     .text = text,
                                      .other_key = mem_strdup(other_key),
                                      .other_stamp = stamp_at(api, other_key),
                                      .inputs_bytes = inputs.size_bytes,
-                                     .size_bytes = size_bytes,
-                                     .used_boot_ms = api_now(api).boot_ms};
+                                     .size_bytes = size_bytes};
     memcpy(entry + 1, inputs.data, inputs.size_bytes);
     RB_INSERT(rendered_entries, &api->rendered->by_key, entry);
     TAILQ_INSERT_TAIL(&api->rendered->by_use, entry, by_use);
     api->rendered->size_bytes += size_bytes;
+    (void)use_entry(api, entry); /* The entry keeps this reference. */
 }
 
 struct presented rendered_add(struct api *api, const struct model_kind_info *kind, const char *key,

@@ -63,6 +63,9 @@ uint64_t rendered_hash(const struct api *api, struct bytes bytes);
 /* Returns a new reference to the text that was made from `inputs`, or NULL. With AddressSanitizer
  * it finds nothing, and `rendered_add` compares the new text with the entry instead. */
 struct rendered *rendered_find(struct api *api, const char *key, struct bytes inputs);
+/* The same with only the first inputs, if the others come from stored objects. It finds nothing if
+ * any object has changed since all inputs were last compared. */
+struct rendered *rendered_find_quickly(struct api *api, const char *key, struct bytes first_inputs);
 /* Adds the text of `tree` if there is space, and takes ownership of `tree`. `other_key` is "", or
  * names an object that is also an input, but is known only after rendering. */
 struct presented rendered_add(struct api *api, const struct model_kind_info *kind, const char *key,

@@ -225,29 +225,27 @@ static bool repeats_an_exit(const struct wire_assignment *assignment)
     return false;
 }
 
-json_t *pod_status(struct api *api, const struct wire_assignment *assignment, const json_t *spec)
+json_t *pod_status(const struct wire_member *node, const struct wire_assignment *assignment,
+                   const json_t *spec)
 {
     static const char *const phases[] = {[WIRE_POD_PHASE_PENDING] = "Pending",
                                          [WIRE_POD_PHASE_RUNNING] = "Running",
                                          [WIRE_POD_PHASE_SUCCEEDED] = "Succeeded",
                                          [WIRE_POD_PHASE_FAILED] = "Failed"};
-    struct core_member node;
-    const bool has_node =
-        assignment->node != 0 && core_member(api->host.core, assignment->node, &node);
     const size_t phase = assignment->phase;
     json_t *json = json_pack("{s:s, s:o}", "phase",
                              phase < sizeof(phases) / sizeof(phases[0]) ? phases[phase] : "Unknown",
                              "conditions", pod_conditions(assignment, spec));
     if (assignment->node != 0) {
-        add_containers(assignment, spec, has_node ? node.record : NULL, json);
+        add_containers(assignment, spec, node, json);
         (void)json_object_set_new(json, "observedGeneration", pod_observed_generation(assignment));
         field_set_time(json, "startTime", assignment->created_wall_ms);
     }
     (void)json_object_set_new(json, "qosClass", json_string(model_qos_class(spec)));
     if (assignment->ip.size_bytes == 16)
         add_ip(json, "podIP", "podIPs", assignment->ip.data);
-    if (has_node)
-        add_ip(json, "hostIP", "hostIPs", node.record->address.ip);
+    if (node != NULL)
+        add_ip(json, "hostIP", "hostIPs", node->address.ip);
     if (repeats_an_exit(assignment))
         return json;
     if (assignment->reason.size_bytes > 0)

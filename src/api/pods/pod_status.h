@@ -5,8 +5,10 @@
 #include "kinds/kinds.h"
 
 /* ---- pod_status.c */
-/* Builds the status of a pod, which has no node if that of the assignment is 0. */
-json_t *pod_status(struct api *api, const struct wire_assignment *assignment, const json_t *spec);
+/* Builds the status of a pod, which has no node if that of the assignment is 0. `node` may be NULL.
+ */
+json_t *pod_status(const struct wire_member *node, const struct wire_assignment *assignment,
+                   const json_t *spec);
 /* Adds a running pod's ephemeral containers to its spec. */
 void ephemeral_show(const struct wire_assignment *assignment, json_t *spec);
 

@@ -56,3 +56,8 @@ bool store_holds_version(const struct store *store, const char *key,
                 return true;
     return false;
 }
+
+uint64_t store_objects_epoch(const struct store *store)
+{
+    return store->quarantined_count > 0 ? 0 : (uint64_t)store->entries_by_key.changes_count + 1;
+}

@@ -19,6 +19,9 @@ const struct store_object *store_quarantined_object(const struct store *store, c
 /* Returns the number of reads that skipped a quarantined object. If it increases during a decision,
  * the decision used incomplete data and must be discarded. */
 uint64_t store_hidden_count(const struct store *store);
+/* Returns a number that changes with the newest version of any object. Returns 0 while a quarantine
+ * may hide one. */
+uint64_t store_objects_epoch(const struct store *store);
 
 /* Like `store_object` and `store_each_object_after`, but include quarantined objects. */
 const struct store_object *store_raw_object(const struct store *store, const char *key);
