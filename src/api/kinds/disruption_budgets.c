@@ -150,19 +150,14 @@ static struct model_budget_state state_of(struct api *api, const char *namespace
 
 static void match_budget(const json_t *pod, struct match *match, const struct store_object *object)
 {
-    struct model_budget budget;
+    const struct model_budget budget =
+        model_budget_of(KUBE_OF(pod_disruption_budget, object)->spec);
     struct model_key key;
-    json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
-    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
-        if (!model_budget_selects(&budget, pod)) {
-            model_budget_fini(&budget);
-        } else if (match->count++ > 0) {
-            model_budget_fini(&budget);
-        } else {
-            match->budget = budget;
-            memcpy(match->uid, object->uid, sizeof(match->uid));
-            memcpy(match->name, key.name, sizeof(match->name));
-        }
+    if (model_key_parse(object->key, &key) && model_budget_selects(&budget, pod) &&
+        match->count++ == 0) {
+        match->budget = budget;
+        memcpy(match->uid, object->uid, sizeof(match->uid));
+        memcpy(match->name, key.name, sizeof(match->name));
     }
 }
 
@@ -181,25 +176,18 @@ void budget_find_match(struct api *api, const json_t *pod, struct match *ret_mat
         ret_match->state = state_of(api, namespace_name, &ret_match->budget, NULL);
 }
 
-void budget_match_fini(struct match *match)
-{
-    model_budget_fini(&match->budget);
-}
-
 /* ---- Status */
 
 json_t *budget_status(struct api *api, const struct store_object *object)
 {
-    struct model_budget budget;
+    const struct model_budget budget =
+        model_budget_of(KUBE_OF(pod_disruption_budget, object)->spec);
     struct model_budget_state state = {.expected = 0};
     struct model_key key;
     json_int_t generation = (json_int_t)object->generation;
     wall_ms_t since_wall_ms = object->created_wall_ms;
-    json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
-    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
+    if (model_key_parse(object->key, &key))
         state = state_of(api, key.namespace_name, &budget, &since_wall_ms);
-        model_budget_fini(&budget);
-    }
     json_t *status = json_pack(
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", generation, "disruptionsAllowed",
         (json_int_t)state.allowed, "currentHealthy", (json_int_t)state.healthy, "desiredHealthy",

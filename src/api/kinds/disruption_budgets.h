@@ -15,10 +15,9 @@ struct match {
     struct model_budget_state state;
 };
 
-/* Finds the budgets that select `pod`, which is the Pod's JSON as clients see it. Release the
- * result with `budget_match_fini`. O(budgets and pods in the namespace). */
+/* Finds the budgets that select `pod`, which is the Pod's JSON as clients see it. O(budgets and
+ * pods in the namespace). */
 void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match);
-void budget_match_fini(struct match *match);
 
 /* Returns true if the pod is Ready and is neither terminating nor evicted. */
 bool budget_pod_is_healthy(const struct api *api, const json_t *pod);

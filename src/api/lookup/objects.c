@@ -165,9 +165,9 @@ struct class_search {
 /* If there are several default classes, the lowest applies. */
 static void note_default(struct class_search *search, const struct store_object *object)
 {
-    if (!model_priority_is_default(object->body))
+    if (!KUBE_OF(priority_class, object)->global_default)
         return;
-    const struct model_priority priority = model_priority_read(object->body);
+    const struct model_priority priority = model_priority_of(KUBE_OF(priority_class, object));
     if (search->default_name[0] == '\0' || priority.value < search->priority.value) {
         search->priority = priority;
         (void)snprintf(search->default_name, sizeof(search->default_name), "%s",
@@ -184,7 +184,7 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name)
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         search.priority.value = model_priority_builtins[builtin].value;
     else if ((object = lookup_get(api->host.core, &model_kind_priorityclass, "", name)) != NULL)
-        search.priority = model_priority_read(object->body);
+        search.priority = model_priority_of(KUBE_OF(priority_class, object));
     else
         CORE_OBJECTS_FOREACH (class, api->host.core,
                               model_key_prefix(&model_kind_priorityclass, NULL, prefix))

@@ -99,7 +99,6 @@ static bool budgets_allow(struct api_request *request, const struct resource_pat
         else
             allowed =
                 match.count == 0 || needs_no_budget || check_budget(request, pod, &match, dry_run);
-        budget_match_fini(&match);
     }
     return allowed;
 }
@@ -118,7 +117,6 @@ static bool forwards_early(struct api_request *request, const struct resource_pa
         budget_find_match(request->api, pod, &match);
         if (match.count == 1)
             coordinator = core_budget_coordinator(request->api->host.core, match.uid);
-        budget_match_fini(&match);
     }
     if (coordinator != self)
         relay(request, coordinator, COORDINATOR_NAME);

@@ -87,13 +87,11 @@ static bool is_selected(const json_t *budgets, const json_t *pod)
     bool selected = false;
     for (size_t i = 0; i < json_array_size(budgets) && !selected; i++) {
         const json_t *item = json_array_get(budgets, i);
-        struct model_budget budget;
-        if (strcmp(field_text(item, "metadata.namespace"), field_text(pod, "metadata.namespace")) !=
-                0 ||
-            !model_budget_decode(item, &budget))
-            continue;
-        selected = model_budget_selects(&budget, pod);
-        model_budget_fini(&budget);
+        KUBE_LOCAL_TREE(pod_disruption_budget, typed, item);
+        const struct model_budget budget = model_budget_of(typed->spec);
+        selected =
+            strcmp(typed->metadata->namespace_name, field_text(pod, "metadata.namespace")) == 0 &&
+            model_budget_selects(&budget, pod);
     }
     return selected;
 }

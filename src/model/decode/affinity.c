@@ -2,6 +2,7 @@
 #include "decoder.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
+#include "template.h"
 
 #define REQUIRED  required_during_scheduling_ignored_during_execution
 #define PREFERRED preferred_during_scheduling_ignored_during_execution
@@ -36,8 +37,8 @@ static struct model_pod_rule spread_rule(const struct kube_topology_spread_const
         .honors_taints = spread->node_taints_policy == KUBE_INCLUSION_POLICY_HONOR};
 }
 
-void model_decode_affinity(struct model_arena *arena, const struct kube_pod_spec *spec,
-                           struct model_workload *workload)
+void derive_affinity(struct model_arena *arena, const struct kube_pod_spec *spec,
+                     struct model_workload *workload)
 {
     const struct kube_affinity *affinity = KUBE_COPY(arena, spec->affinity);
     const struct kube_pod_affinity *near = affinity->pod_affinity;

@@ -13,7 +13,6 @@
 #include "validation/formats.h"
 
 const char *const model_protocol_names[] = {"TCP", "UDP", "SCTP", NULL};
-const char *const model_restart_names[] = {"Always", "OnFailure", "Never", NULL};
 
 void model_decode_fail(struct model_decoder *decoder, const char *what)
 {
@@ -128,17 +127,6 @@ const struct kube_label_selector *model_decode_selector(struct model_decoder *de
     return KUBE_COPY(&decoder->arena, selector);
 }
 
-uint64_t model_decode_cpu(struct model_decoder *decoder, const json_t *map, const char *key)
-{
-    const json_t *value = json_object_get(map, key);
-    uint64_t milli = 0;
-    if (value != NULL &&
-        (!json_is_string(value) ||
-         model_quantity_parse_milli(json_text(value), &milli) != MODEL_QUANTITY_OK))
-        model_decode_fail(decoder, key);
-    return milli;
-}
-
 uint64_t model_decode_whole(struct model_decoder *decoder, const json_t *map, const char *key)
 {
     const json_t *value = json_object_get(map, key);
@@ -150,51 +138,12 @@ uint64_t model_decode_whole(struct model_decoder *decoder, const json_t *map, co
     return whole;
 }
 
-static int compare_resources(const void *a, const void *b)
-{
-    return strcmp(((const struct model_resource *)a)->name,
-                  ((const struct model_resource *)b)->name);
-}
-
-const struct model_resource *model_decode_extended(struct model_decoder *decoder, json_t *map,
-                                                   size_t *ret_count)
-{
-    struct model_resource *resources = NULL;
-    size_t count = 0;
-    JSON_OBJECT_FOREACH (name, value, map) {
-        const uint64_t page_bytes = model_huge_page_bytes(name);
-        if (page_bytes == 0 && model_resource_kind(name) != MODEL_RESOURCE_COUNT)
-            continue;
-        if (resources == NULL)
-            resources =
-                MODEL_ARENA_ARRAY(&decoder->arena, struct model_resource, json_object_size(map));
-        uint64_t units =
-            model_decode_whole(decoder, map, name) / (page_bytes != 0 ? page_bytes : 1);
-        if (units == 0)
-            continue;
-        resources[count].name = model_arena_text(&decoder->arena, name, strlen(name));
-        resources[count++].count = units;
-    }
-    if (count > 0)
-        qsort(resources, count, sizeof(resources[0]), compare_resources);
-    *ret_count = count;
-    return resources;
-}
-
 size_t model_count_ports(const json_t *containers)
 {
     size_t total = 0;
     JSON_ARRAY_FOREACH (container, containers)
         total += json_array_size(json_object_get(container, "ports"));
     return total;
-}
-
-int64_t model_decode_host_port(struct model_decoder *decoder, const json_t *port, bool host_network)
-{
-    int64_t host_port = model_decode_integer(decoder, port, "hostPort", 0, 1, 65535);
-    return host_port == 0 && host_network
-               ? model_decode_integer(decoder, port, "containerPort", 0, 1, 65535)
-               : host_port;
 }
 
 json_t *model_pod_template(const struct model_kind_info *info, json_t *root)

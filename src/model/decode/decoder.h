@@ -39,23 +39,9 @@ struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_
 const struct kube_label_selector *model_decode_selector(struct model_decoder *decoder,
                                                         const json_t *object, const char *key);
 
-/* Decodes a count or a percentage, such as 1 or "25%". */
-struct model_int_or_percent model_decode_int_or_percent(struct model_decoder *decoder,
-                                                        const json_t *object, const char *key);
-/* Decodes an update strategy: type, maxSurge and maxUnavailable. */
-struct model_strategy model_decode_strategy(struct model_decoder *decoder, const json_t *strategy);
-
-/* Decodes affinity and topologySpreadConstraints. */
-void model_decode_affinity(struct model_arena *arena, const struct kube_pod_spec *spec,
-                           struct model_workload *workload);
-
-/* Decodes one resource of a limits or requests map, in millicores or whole units. Returns 0 if it
+/* Decodes one resource of a limits or requests map, in  whole units. Returns 0 if it
  * is missing. */
-uint64_t model_decode_cpu(struct model_decoder *decoder, const json_t *map, const char *key);
 uint64_t model_decode_whole(struct model_decoder *decoder, const json_t *map, const char *key);
-/* Decodes the extended resources in the map: devices, and huge pages as a number of pages. */
-const struct model_resource *model_decode_extended(struct model_decoder *decoder, json_t *map,
-                                                   size_t *ret_count);
 
 void model_decode_fail(struct model_decoder *decoder, const char *what);
 
@@ -71,10 +57,5 @@ int model_decode_end(struct model_decoder *decoder, struct error *error);
 
 /* Returns the number of ports of all containers in the list. */
 size_t model_count_ports(const json_t *containers);
-/* Returns the effective host port. With hostNetwork, every container port is a host port. */
-int64_t model_decode_host_port(struct model_decoder *decoder, const json_t *port,
-                               bool host_network);
-
-extern const char *const model_restart_names[];
 
 #endif

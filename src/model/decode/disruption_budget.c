@@ -1,47 +1,31 @@
 #include "model/decode/disruption_budget.h"
 
-#include <string.h>
+#include "model/encoding/json_field.h"
+#include "template.h"
 
-#include "decoder.h"
-
-bool model_budget_decode(const json_t *budget, struct model_budget *ret_budget)
+struct model_budget model_budget_of(const struct kube_pod_disruption_budget_spec *spec)
 {
-    struct model_decoder decoder = {.invalid_field = ""};
-    const json_t *spec = model_decode_object(&decoder, budget, "spec");
-    bool is_max_unavailable = json_object_get(spec, "maxUnavailable") != NULL;
-    *ret_budget = (struct model_budget){
-        .selects = json_object_get(spec, "selector") != NULL,
-        .selector = model_decode_selector(&decoder, spec, "selector"),
-        .lacks_share = !is_max_unavailable && json_object_get(spec, "minAvailable") == NULL,
-        .is_max_unavailable = is_max_unavailable,
-        .share = model_decode_int_or_percent(
-            &decoder, spec, is_max_unavailable ? "maxUnavailable" : "minAvailable"),
-        .always_evict_unhealthy =
-            strcmp(model_decode_text(&decoder, spec, "unhealthyPodEvictionPolicy"),
-                   "AlwaysAllow") == 0,
-        .memory = decoder.arena.chunks,
-    };
-    if (decoder.invalid_field[0] == '\0')
-        return true;
-    model_budget_fini(ret_budget);
-    return false;
-}
-
-void model_budget_fini(struct model_budget *budget)
-{
-    model_arena_free(budget->memory);
-    *budget = (struct model_budget){.memory = NULL};
+    struct derivation decoder = {.invalid_field = spec->invalid_field};
+    const bool has_share = spec->has_max_unavailable || spec->has_min_available;
+    const struct model_int_or_percent share =
+        derive_share(&decoder, has_share,
+                     spec->has_max_unavailable ? spec->max_unavailable : spec->min_available);
+    if (decoder.invalid_field != NULL)
+        return (struct model_budget){.selector = &kube_label_selector_unset};
+    return (struct model_budget){.selector = spec->selector,
+                                 .lacks_share = !has_share,
+                                 .is_max_unavailable = spec->has_max_unavailable,
+                                 .share = share,
+                                 .always_evict_unhealthy = spec->unhealthy_pod_eviction_policy ==
+                                                           KUBE_UNHEALTHY_EVICTION_ALWAYS_ALLOW};
 }
 
 bool model_budget_selects(const struct model_budget *budget, const json_t *pod)
 {
-    struct model_decoder decoder = {.invalid_field = ""};
-    struct model_pairs labels =
-        model_decode_pairs(&decoder, json_object_get(pod, "metadata"), "labels");
-    bool selects = budget->selects && decoder.invalid_field[0] == '\0' &&
-                   model_selector_matches(budget->selector, &labels);
-    model_arena_free(decoder.arena.chunks);
-    return selects;
+    json_auto_t *labels = json_pack("{s:O*}", "labels", field_at(pod, "metadata.labels"));
+    KUBE_LOCAL_TREE(object_meta, metadata, labels);
+    return budget->selector->is_set && metadata->invalid_field == NULL &&
+           model_selector_matches(budget->selector, &metadata->labels);
 }
 
 static uint32_t above(uint64_t number, uint64_t other)

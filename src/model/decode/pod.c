@@ -25,7 +25,7 @@ static void *owned(const void *part)
 
 /* ---- What the types cannot check. Each function returns true if the value is usable. */
 
-static bool are_amounts(struct model_pairs amounts)
+bool model_amounts_are_valid(struct model_pairs amounts)
 {
     KUBE_FOREACH (amount, amounts)
         if ((strcmp(amount.key, "cpu") == 0
@@ -56,9 +56,10 @@ static bool is_runnable(const struct kube_container *container)
             return false;
     }
     return container->name[0] != '\0' && container->image[0] != '\0' &&
-           are_amounts(container->resources->limits) &&
-           are_amounts(container->resources->requests) && has_action(container->startup_probe) &&
-           has_action(container->readiness_probe) && has_action(container->liveness_probe);
+           model_amounts_are_valid(container->resources->limits) &&
+           model_amounts_are_valid(container->resources->requests) &&
+           has_action(container->startup_probe) && has_action(container->readiness_probe) &&
+           has_action(container->liveness_probe);
 }
 
 /* ---- Containers */

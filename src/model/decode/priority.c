@@ -2,10 +2,6 @@
 
 #include <string.h>
 
-#include "base/bytes.h"
-#include "model/encoding/json_search.h"
-#include "model/encoding/json_slice.h"
-
 /* The system classes are those of Kubernetes, which common cluster add-ons use. */
 const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT] = {
     {"shoal-preemptible", -1000, "Used for Jobs that run on capacity that no other pod needs."},
@@ -24,17 +20,7 @@ size_t model_priority_builtin_find(const char *name)
     return i;
 }
 
-struct model_priority model_priority_read(struct bytes canonical)
+struct model_priority model_priority_of(const struct kube_priority_class *class)
 {
-    json_auto_t *value = slice_parse(slice_member(canonical, "value"));
-    struct model_priority priority = {
-        .value = (int32_t)json_integer_value(value),
-        .preempts = !bytes_equal_string(slice_member(canonical, "preemptionPolicy"), "\"Never\"")};
-    return priority;
-}
-
-bool model_priority_is_default(struct bytes canonical)
-{
-    return model_json_contains(canonical, "\"globalDefault\":true", 7) &&
-           bytes_equal_string(slice_member(canonical, "globalDefault"), "true");
+    return (struct model_priority){class->value, class->preemption_policy != KUBE_PREEMPTION_NEVER};
 }

@@ -116,12 +116,9 @@ void model_admitted_workload(struct bytes workload, uint64_t template_hash, stru
     model_json_dump_into(root, ret_body);
 }
 
-bool model_admitted_is_mutated(const json_t *workload, uint64_t *ret_template_hash)
+bool model_admitted_is_mutated(const json_t *workload)
 {
-    const char *text = model_json_text(json_object_get(workload, MARK), "template");
-    if (text != NULL && ret_template_hash != NULL)
-        (void)model_node_id_parse(text, strlen(text), ret_template_hash);
-    return text != NULL;
+    return model_json_text(json_object_get(workload, MARK), "template") != NULL;
 }
 
 struct bytes model_admitted_template(struct bytes workload)

@@ -71,7 +71,7 @@ void model_pod_add_labels(const struct model_kind_info *kind, const json_t *work
                                 kind->revisions != NULL ? kind->revisions->revision_label : NULL,
                                 NULL};
     const char *name = field_text(workload, "metadata.name");
-    if (model_admitted_is_mutated(workload, NULL) || field_true(workload, "spec.manualSelector"))
+    if (model_admitted_is_mutated(workload) || field_true(workload, "spec.manualSelector"))
         return;
     for (const char *const *key = keys; *key != NULL; key++) {
         buf_auto_t text = BUF_INIT;
@@ -90,7 +90,7 @@ json_t *model_pod_from_template(const struct model_kind_info *kind, json_t *work
         return NULL;
     json_auto_t *labels = json_object(), *annotations = json_object();
     json_t *metadata = json_pack("{s:O, s:O}", "annotations", annotations, "labels", labels);
-    const bool differs = kind->individualize != NULL && !model_admitted_is_mutated(workload, NULL);
+    const bool differs = kind->individualize != NULL && !model_admitted_is_mutated(workload);
     (void)json_object_update(labels, field_at(template, "metadata.labels"));
     (void)json_object_update(annotations, field_at(template, "metadata.annotations"));
     model_pod_add_labels(kind, workload, origin, labels);
@@ -115,7 +115,7 @@ bool model_pod_individualize(struct bytes canonical, const struct model_pod_orig
         return false;
     const struct model_kind_info *info = model_kind_info(kind);
     if ((info->individualize == NULL && distinctions[kind] == BY_NOTHING) ||
-        model_admitted_is_mutated(root, NULL)) {
+        model_admitted_is_mutated(root)) {
         json_decref(root);
         return false;
     }

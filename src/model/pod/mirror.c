@@ -133,7 +133,7 @@ static json_t *pod_of(json_t *workload, const struct model_mirror_source *source
                             field_text(workload, "metadata.namespace"), "ownerReferences",
                             source->owner, "spec", spec);
     (void)json_object_update(json_object_get(pod, "metadata"), json_object_get(own, "metadata"));
-    if (model_admitted_is_mutated(workload, NULL))
+    if (model_admitted_is_mutated(workload))
         (void)json_object_set(json_object_get(pod, "metadata"), "finalizers",
                               field_at(workload, "spec.template.metadata.finalizers"));
     return pod;

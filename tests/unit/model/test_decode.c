@@ -221,6 +221,30 @@ START_TEST(the_template_hash_covers_the_pod_spec)
 }
 END_TEST
 
+START_TEST(omitted_lists_change_only_the_template_hash)
+{
+#define WITH(word)                                                                                 \
+    POD("containers: [{name: a, image: a, args: ['\"env\":[', " word                               \
+        "], securityContext: {privileged: true}}]")
+    struct model_workload a = workload_of(WITH("a")), b = workload_of(WITH("b"));
+    ck_assert(a.template_hash != b.template_hash && a.privileges != 0);
+    model_workload_fini(&a);
+    model_workload_fini(&b);
+}
+END_TEST
+
+START_TEST(a_stored_workload_is_decoded_once)
+{
+    struct model_object object = load_one(POD(ONE));
+    memo_auto_t memo = {.pool = NULL}, corrupt = memo;
+    const struct model_workload *workload = model_workload_shared(canonical_bytes(&object), &memo);
+    ck_assert_str_eq(workload->name, "a");
+    ck_assert_ptr_eq(model_workload_shared(canonical_bytes(&object), &memo), workload);
+    ck_assert_ptr_null(model_workload_shared((struct bytes){(const uint8_t *)"{}", 2}, &corrupt));
+    model_object_fini(&object);
+}
+END_TEST
+
 START_TEST(strategies_resolve_as_kubernetes_rounds)
 {
     static const struct {
@@ -351,6 +375,8 @@ int main(void)
     tcase_add_test(tcase, host_ports_are_gathered);
     tcase_add_test(tcase, the_template_hash_covers_the_pod_spec);
     tcase_add_test(tcase, metadata_changes_keep_the_generation);
+    tcase_add_test(tcase, omitted_lists_change_only_the_template_hash);
+    tcase_add_test(tcase, a_stored_workload_is_decoded_once);
     tcase_add_test(tcase, strategies_resolve_as_kubernetes_rounds);
     tcase_add_test(tcase, a_deployment_decodes_to_its_pod_template);
     tcase_add_test(tcase, bytes_that_are_not_canonical_are_rejected);

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/bytes.h"
 #include "model/decode/disruption_budget.h"
 
 static const struct {
@@ -26,24 +27,15 @@ static const struct {
     {"{\"maxUnavailable\":1}", {4, 3, 4}, 3, 2, 2},
 };
 
-static struct model_budget decoded(const char *spec)
-{
-    struct model_budget budget;
-    json_t *object = json_pack("{s:o}", "spec", json_loads(spec, 0, NULL));
-    ck_assert(model_budget_decode(object, &budget));
-    json_decref(object);
-    return budget;
-}
-
 START_TEST(counts_as_kubernetes_does)
 {
-    struct model_budget budget = decoded(rows[_i].spec);
+    KUBE_LOCAL(pod_disruption_budget_spec, spec, bytes_of_string(rows[_i].spec));
+    struct model_budget budget = model_budget_of(spec);
     struct model_budget_state state = model_budget_count(&budget, &rows[_i].pods);
     ck_assert_uint_eq(state.expected, rows[_i].expected);
     ck_assert_uint_eq(state.desired_healthy, rows[_i].desired_healthy);
     ck_assert_uint_eq(state.healthy, rows[_i].pods.healthy_count);
     ck_assert_uint_eq(state.allowed, rows[_i].allowed);
-    model_budget_fini(&budget);
 }
 END_TEST
 
@@ -65,11 +57,11 @@ START_TEST(allows_evicting_unhealthy_pods)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct model_budget_pods pods = {3, 3, cases[i].healthy_count};
-        struct model_budget budget = decoded(cases[i].spec);
+        KUBE_LOCAL(pod_disruption_budget_spec, spec, bytes_of_string(cases[i].spec));
+        struct model_budget budget = model_budget_of(spec);
         struct model_budget_state state = model_budget_count(&budget, &pods);
         ck_assert_int_eq(model_budget_allows(&budget, &state, true), cases[i].allows_healthy);
         ck_assert_int_eq(model_budget_allows(&budget, &state, false), cases[i].allows_unhealthy);
-        model_budget_fini(&budget);
     }
 }
 END_TEST
@@ -88,9 +80,9 @@ START_TEST(selects_by_labels)
     };
     json_t *pod = json_pack("{s:{s:{s:s}}}", "metadata", "labels", "app", "web");
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct model_budget budget = decoded(cases[i].spec);
+        KUBE_LOCAL(pod_disruption_budget_spec, spec, bytes_of_string(cases[i].spec));
+        struct model_budget budget = model_budget_of(spec);
         ck_assert_int_eq(model_budget_selects(&budget, pod), cases[i].selects);
-        model_budget_fini(&budget);
     }
     json_decref(pod);
 }

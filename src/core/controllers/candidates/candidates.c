@@ -126,7 +126,7 @@ static void count_copy(struct candidates *candidates, const struct store_object 
         candidates->nodes[index].sources_count +=
             model_source_copy_is_complete(copy->body)
                 ? 2U
-                : slice_member(copy->body, "listing").size_bytes > strlen("\"\"");
+                : KUBE_OF(source_copy_listing, copy)->listing[0] != '\0';
 }
 
 /* Counts, for each node, the pod's source volumes whose data it has. Complete copies count twice.

@@ -12,13 +12,13 @@ bool assignment_is_evicted(const struct wire_assignment *assignment);
 bool assignment_was_lost(const struct wire_assignment *assignment);
 
 /* Returns what a failed pod means for the Job. */
-enum model_failure_action job_failure_action(const struct model_job *spec,
-                                             const struct wire_assignment *assignment);
+enum kube_failure_action job_failure_action(const struct model_job *spec,
+                                            const struct wire_assignment *assignment);
 /* Returns what a disrupted pod means for the Job. Without a podFailurePolicy rule, it counts as a
  * failure only if the Job has no retries (docs/adr/0049). */
-enum model_failure_action job_disruption_action(const struct model_job *spec);
+enum kube_failure_action job_disruption_action(const struct model_job *spec);
 /* Likewise for the attempt of a gang, for which only a rule makes it count (docs/adr/0208). */
-enum model_failure_action job_attempt_disruption_action(const struct model_job *spec);
+enum kube_failure_action job_attempt_disruption_action(const struct model_job *spec);
 /* Returns true if each slot is started at most once (pods/run_once.h). The attempts of a gang take
  * precedence, once all nodes support them. */
 bool job_runs_once(const struct model_job *spec);

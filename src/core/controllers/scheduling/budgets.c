@@ -61,14 +61,15 @@ bool budgets_take(const struct reconcile_context *ctx, struct budgets *budgets,
         if (at == BUDGETS_MAX)
             break;
         if (at == budgets->count) {
-            json_auto_t *json = model_body_parse(object->body);
             MEM_GROW(budgets->items, budgets->count, budgets->capacity);
-            budgets->items[budgets->count++] = (struct known_budget){.key = object->key};
-            (void)model_budget_decode(json, &budgets->items[at].spec);
+            budgets->items[budgets->count++] = (struct known_budget){
+                .key = object->key,
+                .spec = model_budget_of(KUBE_OF(pod_disruption_budget, object)->spec)};
             ctx->control->run_bytes += parse_cost_bytes(object->body);
         }
         struct known_budget *budget = &budgets->items[at];
-        if (!budget->spec.selects || !model_pod_labels_match(budget->spec.selector, &pod->labels))
+        if (!budget->spec.selector->is_set ||
+            !model_pod_labels_match(budget->spec.selector, &pod->labels))
             continue;
         if (!budget->is_counted)
             budget->allowed_count = disruptions_allowed(ctx, budget);
@@ -86,7 +87,5 @@ void budgets_reset(struct budgets *budgets)
 
 void budgets_fini(struct budgets *budgets)
 {
-    for (size_t i = 0; i < budgets->count; i++)
-        model_budget_fini(&budgets->items[i].spec);
     mem_free(budgets->items);
 }

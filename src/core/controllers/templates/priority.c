@@ -2,14 +2,8 @@
 #include "controllers/priority.h"
 
 #include "model/kind.h"
-#include "model/kube/kubernetes.h"
 #include "store/loops.h"
 #include "store/objects.h"
-
-static struct model_priority priority_of(const struct kube_priority_class *class)
-{
-    return (struct model_priority){class->value, class->preemption_policy != KUBE_PREEMPTION_NEVER};
-}
 
 struct model_priority control_priority(const struct store *store, const char *class_name)
 {
@@ -26,12 +20,12 @@ struct model_priority control_priority(const struct store *store, const char *cl
             ? store_object(store, model_key_format(&key, text))
             : NULL;
     if (object != NULL)
-        return priority_of(KUBE_OF(priority_class, object));
+        return model_priority_of(KUBE_OF(priority_class, object));
     /* Of several default classes, the lowest applies, as in Kubernetes. */
     STORE_OBJECTS_FOREACH (other, store, model_key_prefix(&model_kind_priorityclass, NULL, text)) {
         const struct kube_priority_class *class = KUBE_OF(priority_class, other);
         if (class->global_default && (!found || class->value < lowest.value))
-            lowest = priority_of(class);
+            lowest = model_priority_of(class);
         found |= class->global_default;
     }
     return lowest;

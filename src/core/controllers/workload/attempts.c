@@ -197,18 +197,18 @@ static void count_end(const struct roll_call *call, struct control_run *run)
         gang->counted = gang->begun;
         return;
     }
-    enum model_failure_action action = job_attempt_disruption_action(spec);
+    enum kube_failure_action action = job_attempt_disruption_action(spec);
     if (is_explained && call->failed_node != 0)
         action = job_failure_action(
             spec, store_assignment(call->view->store, call->failed_node, call->failed_uid));
-    else if (action == MODEL_FAILURE_IGNORE || call->has_running || !call->view->may_heal)
+    else if (action == KUBE_FAILURE_ACTION_IGNORE || call->has_running || !call->view->may_heal)
         return; /* The explanations may yet arrive. */
     gang->counted = gang->begun;
-    gang->outcome.failures += action != MODEL_FAILURE_IGNORE;
-    gang->outcome.ignored += action == MODEL_FAILURE_IGNORE;
+    gang->outcome.failures += action != KUBE_FAILURE_ACTION_IGNORE;
+    gang->outcome.ignored += action == KUBE_FAILURE_ACTION_IGNORE;
     gang->outcome.failed_boot_ms = call->view->now.boot_ms;
     run->progress.given_up |=
-        action == MODEL_FAILURE_FAIL_JOB || action == MODEL_FAILURE_FAIL_INDEX;
+        action == KUBE_FAILURE_ACTION_FAIL_JOB || action == KUBE_FAILURE_ACTION_FAIL_INDEX;
 }
 
 static void watch_reservations(const struct roll_call *call, struct gang_attempts *gang)

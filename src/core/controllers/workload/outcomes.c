@@ -112,17 +112,17 @@ static bool is_disrupted(const struct merging *merging, const struct wire_assign
 }
 
 static void note_failure(struct control_run *run, uint32_t ordinal, wall_ms_t created_wall_ms,
-                         boot_ms_t now_boot_ms, enum model_failure_action action)
+                         boot_ms_t now_boot_ms, enum kube_failure_action action)
 {
     struct slot_outcome *slot = &run->slots[ordinal];
     /* A failure must not be counted twice. */
     ASSERT(created_wall_ms > slot->failed_wall_ms);
     slot->failed_wall_ms = created_wall_ms;
     slot->failed_boot_ms = now_boot_ms;
-    slot->failures += action != MODEL_FAILURE_IGNORE;
-    slot->ignored += action == MODEL_FAILURE_IGNORE;
-    slot->given_up = slot->given_up || action == MODEL_FAILURE_FAIL_INDEX;
-    run->progress.given_up |= action == MODEL_FAILURE_FAIL_JOB;
+    slot->failures += action != KUBE_FAILURE_ACTION_IGNORE;
+    slot->ignored += action == KUBE_FAILURE_ACTION_IGNORE;
+    slot->given_up = slot->given_up || action == KUBE_FAILURE_ACTION_FAIL_INDEX;
+    run->progress.given_up |= action == KUBE_FAILURE_ACTION_FAIL_JOB;
 }
 
 static void note_assignment(const struct merging *merging,
@@ -132,9 +132,9 @@ static void note_assignment(const struct merging *merging,
         return;
     struct slot_outcome *slot = &merging->run->slots[brief->ordinal];
     slot->succeeded = slot->succeeded || brief->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED;
-    enum model_failure_action on_disruption = job_disruption_action(merging->spec);
+    enum kube_failure_action on_disruption = job_disruption_action(merging->spec);
     bool failed = brief->state == WIRE_ASSIGNMENT_STATE_FAILED;
-    bool disruption_counts = on_disruption != MODEL_FAILURE_IGNORE && !slot->succeeded;
+    bool disruption_counts = on_disruption != KUBE_FAILURE_ACTION_IGNORE && !slot->succeeded;
     if ((!failed && !disruption_counts) || brief->created_wall_ms <= slot->failed_wall_ms)
         return;
     const struct wire_assignment *assignment =
@@ -234,7 +234,7 @@ bool run_ignores_failure(const struct control_workload *workload,
 {
     return assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_FAILED &&
            !assignment_was_lost(assignment) &&
-           job_failure_action(&workload->spec->run, assignment) == MODEL_FAILURE_IGNORE;
+           job_failure_action(&workload->spec->run, assignment) == KUBE_FAILURE_ACTION_IGNORE;
 }
 
 void run_note_lost(struct control_workload *workload, uint32_t ordinal, struct instant now)

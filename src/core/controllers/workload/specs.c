@@ -181,7 +181,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
         workload->controller->has_stable_names && workload->spec->persists_data;
     workload->has_devices = place_requests_devices(&workload->spec->requests);
     workload->resumes = workload->controller->runs_to_completion &&
-                        job_disruption_action(&workload->spec->run) == MODEL_FAILURE_IGNORE;
+                        job_disruption_action(&workload->spec->run) == KUBE_FAILURE_ACTION_IGNORE;
     workload->is_gang = workload->spec->run.gang;
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
                              !workload->is_gang && workload->controller->runs_once(workload->spec);

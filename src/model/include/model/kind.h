@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/error.h"
 
 /* All kinds, as X(A, b), which names the enum value MODEL_KIND_A and the table `model_kind_b` in
@@ -115,7 +116,7 @@ struct model_pod_identity {
 struct model_checker;
 struct model_column;
 struct model_custom_version;
-struct model_decoder;
+struct derivation;
 struct model_schema_object;
 struct model_workload;
 
@@ -197,9 +198,8 @@ struct model_kind_info {
      * `object`. Used to check the writer's permissions. The callback is NULL if the kind creates no
      * Jobs, or if `pod_keys` already locates their pod template. */
     json_t *(*jobs)(const json_t *object);
-    /* Decodes the fields of a canonical `spec` that the controller needs, except the pod template.
-     * May be NULL. */
-    void (*decode)(struct model_decoder *decoder, const json_t *spec,
+    /* Decodes the fields of a canonical `spec` that the controller needs. NULL for a Pod. */
+    void (*decode)(struct derivation *decoder, struct bytes spec,
                    struct model_workload *ret_workload);
     const struct model_legacy_version *legacy_version; /* NULL if there is none. */
     /* Sets the fields that differ between pods of one template, such as a label or the hostname.

@@ -1,7 +1,7 @@
 /* batch/v1 CronJob: creates Jobs on a schedule. */
 #include <string.h>
 
-#include "decode/decoder.h"
+#include "decode/template.h"
 #include "kinds/common.h"
 #include "model/units/timestamp.h"
 
@@ -20,10 +20,12 @@ void model_check_cron_job(struct model_checker *checker, json_t *object,
 
 /* A suspended CronJob decodes to 0 replicas. As a result, users can suspend a privileged CronJob
  * without administrator rights. */
-static void decode(struct model_decoder *decoder, const json_t *spec,
-                   struct model_workload *workload)
+static void decode(struct derivation *decoder, struct bytes text, struct model_workload *workload)
 {
-    workload->replicas = model_decode_boolean(decoder, spec, "suspend", false) ? 0 : 1;
+    KUBE_LOCAL(cron_job_spec, spec, text);
+    derive_template(decoder, spec->job_template->spec->template, spec->invalid_field,
+                    NO_SLOT_CLAIMS, workload);
+    workload->replicas = !spec->suspend;
 }
 
 void model_check_job_template_spec(struct model_checker *checker, json_t *object,

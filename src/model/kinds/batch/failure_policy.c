@@ -4,51 +4,6 @@
 
 /* ---- Decoding */
 
-static const char *const actions[] = {
-    [MODEL_FAILURE_COUNT] = "Count",
-    [MODEL_FAILURE_IGNORE] = "Ignore",
-    [MODEL_FAILURE_FAIL_INDEX] = "FailIndex",
-    [MODEL_FAILURE_FAIL_JOB] = "FailJob",
-    NULL,
-};
-static const char *const operators[] = {"In", "NotIn", NULL};
-
-static void decode_rule(struct model_decoder *decoder, const json_t *item,
-                        struct model_failure_rule *rule)
-{
-    const json_t *codes = model_decode_object(decoder, item, "onExitCodes");
-    const json_t *values = model_decode_list(decoder, codes, "values");
-    size_t count = json_array_size(values);
-    int32_t *list = count > 0 ? MODEL_ARENA_ARRAY(&decoder->arena, int32_t, count) : NULL;
-    for (size_t i = 0; i < count; i++)
-        list[i] = (int32_t)json_integer_value(json_array_get(values, i));
-    *rule = (struct model_failure_rule){
-        .action = (enum model_failure_action)model_decode_choice(decoder, item, "action", actions,
-                                                                 MODEL_FAILURE_COUNT),
-        .on_disruption = codes == NULL,
-        .container = model_decode_text(decoder, codes, "containerName"),
-        .others = model_decode_choice(decoder, codes, "operator", operators, 0) == 1,
-        .codes = list,
-        .codes_count = count,
-    };
-}
-
-void model_decode_failure_policy(struct model_decoder *decoder, const json_t *spec,
-                                 struct model_job *run)
-{
-    const json_t *list =
-        model_decode_list(decoder, model_decode_object(decoder, spec, "podFailurePolicy"), "rules");
-    size_t count = json_array_size(list);
-    if (count == 0)
-        return;
-    struct model_failure_rule *rules =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_failure_rule, count);
-    for (size_t i = 0; i < count; i++)
-        decode_rule(decoder, model_decode_item(decoder, list, i), &rules[i]);
-    run->rules = rules;
-    run->rules_count = count;
-}
-
 /* ---- Schema */
 
 void model_check_pod_failure_policy_rule(struct model_checker *checker, json_t *object,

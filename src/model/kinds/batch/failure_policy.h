@@ -2,14 +2,11 @@
 #ifndef SHOAL_MODEL_KINDS_BATCH_FAILURE_POLICY_H
 #define SHOAL_MODEL_KINDS_BATCH_FAILURE_POLICY_H
 
-#include "decode/decoder.h"
 #include "kinds/common.h"
+#include "model/decode/workload.h"
 
 /* Checks the policy against the other fields of a Job's `spec`. */
 void model_check_failure_policy(struct model_checker *checker, const json_t *spec,
                                 const struct model_path *path);
-/* Decodes the rules in a Job's `spec` into `run`. */
-void model_decode_failure_policy(struct model_decoder *decoder, const json_t *spec,
-                                 struct model_job *run);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
-#include "decode/decoder.h"
+#include "decode/template.h"
 #include "failure_policy.h"
 #include "kinds/common.h"
 #include "model/object/job.h"
@@ -324,37 +324,42 @@ static void individualize(const json_t *object, const struct model_pod_identity 
 
 /* ---- Decoding */
 
-static void decode(struct model_decoder *decoder, const json_t *spec,
-                   struct model_workload *workload)
+static void decode(struct derivation *decoder, struct bytes text, struct model_workload *workload)
 {
-    static const char *const modes[] = {"NonIndexed", "Indexed", NULL};
-    struct model_job *run = &workload->run;
-    run->parallelism =
-        (uint32_t)model_decode_integer(decoder, spec, "parallelism", 1, 0, MODEL_COMPLETIONS_MAX);
-    run->completions =
-        (uint32_t)model_decode_integer(decoder, spec, "completions", 0, 0, MODEL_COMPLETIONS_MAX);
-    run->any_completes = json_object_get(spec, "completions") == NULL;
-    run->indexed = model_decode_choice(decoder, spec, "completionMode", modes, 0) == 1;
-    run->gang = is_gang(json_object_get(json_object_get(spec, "template"), "metadata"));
-    run->has_results = json_object_get(field_at(spec, "template.metadata.annotations"),
-                                       MODEL_ANNOTATION_GRID) != NULL;
-    run->suspended = model_decode_boolean(decoder, spec, "suspend", false);
-    run->retries = (uint32_t)model_decode_integer(decoder, spec, "backoffLimit", 6, 0, INT32_MAX);
-    run->retries_per_index = (uint32_t)model_decode_integer(decoder, spec, "backoffLimitPerIndex",
-                                                            UINT32_MAX, 0, UINT32_MAX);
-    run->failed_indexes_max = (uint32_t)model_decode_integer(decoder, spec, "maxFailedIndexes",
-                                                             UINT32_MAX, 0, UINT32_MAX);
-    run->has_deadline = json_object_get(spec, "activeDeadlineSeconds") != NULL;
-    run->deadline_seconds = (uint32_t)model_decode_integer(decoder, spec, "activeDeadlineSeconds",
-                                                           0, 0, MODEL_SECONDS_MAX);
-    run->ttl_seconds =
-        model_decode_integer(decoder, spec, "ttlSecondsAfterFinished", -1, -1, MODEL_SECONDS_MAX);
-    model_decode_failure_policy(decoder, spec, run);
-    model_decode_success_policy(decoder, spec, run);
-    run->is_external = model_job_is_external(spec);
-    workload->replicas = run->is_external     ? 0
-                         : run->any_completes ? run->parallelism
-                                              : run->completions;
+    KUBE_LOCAL(job_spec, spec, text);
+    const struct model_pairs *annotations = &spec->template->metadata->annotations;
+    const bool indexed = spec->completion_mode == KUBE_COMPLETION_MODE_INDEXED;
+    const char *name = model_pairs_text(annotations, "shoal.dev/volume-per-index");
+    const struct kube_volume *volume = KUBE_FIND(spec->template->spec->volumes, name, name);
+    const struct model_strings claims = {&name, indexed && volume != NULL &&
+                                                    volume->persistent_volume_claim->is_set};
+    derive_template(decoder, spec->template, spec->invalid_field, claims, workload);
+    const struct model_job run = {
+        .parallelism = spec->has_parallelism ? spec->parallelism : 1,
+        .completions = spec->completions,
+        .any_completes = !spec->has_completions,
+        .indexed = indexed,
+        .gang = strcmp(model_pairs_text(annotations, GANG_NAME), "true") == 0,
+        .has_results = model_pairs_get(annotations, MODEL_ANNOTATION_GRID) != NULL,
+        .suspended = spec->suspend,
+        .is_external = spec->managed_by[0] != '\0' &&
+                       strcmp(spec->managed_by, "kubernetes.io/job-controller") != 0,
+        .retries = spec->has_backoff_limit ? spec->backoff_limit : 6,
+        .retries_per_index =
+            spec->has_backoff_limit_per_index ? spec->backoff_limit_per_index : UINT32_MAX,
+        .failed_indexes_max = spec->has_max_failed_indexes ? spec->max_failed_indexes : UINT32_MAX,
+        .has_deadline = spec->has_active_deadline_seconds,
+        .deadline_seconds = (uint32_t)spec->active_deadline_seconds,
+        .ttl_seconds =
+            spec->has_ttl_seconds_after_finished ? (int64_t)spec->ttl_seconds_after_finished : -1,
+        .failure_rules = KUBE_COPY(&decoder->arena, spec->pod_failure_policy)->rules,
+        .success_rules = KUBE_COPY(&decoder->arena, spec->success_policy)->rules,
+    };
+    workload->run = run;
+    workload->has_manual_selector = spec->manual_selector;
+    workload->replicas = run.is_external     ? 0
+                         : run.any_completes ? run.parallelism
+                                             : run.completions;
 }
 
 /* ---- Columns */

@@ -4,29 +4,6 @@
 
 #include "model/object/job.h"
 
-void model_decode_success_policy(struct model_decoder *decoder, const json_t *spec,
-                                 struct model_job *run)
-{
-    const json_t *list =
-        model_decode_list(decoder, model_decode_object(decoder, spec, "successPolicy"), "rules");
-    const size_t count = json_array_size(list);
-    if (count == 0)
-        return;
-    struct model_success_rule *rules =
-        MODEL_ARENA_ARRAY(&decoder->arena, struct model_success_rule, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        rules[i] = (struct model_success_rule){
-            .indexes = json_object_get(item, "succeededIndexes") != NULL
-                           ? model_decode_text(decoder, item, "succeededIndexes")
-                           : NULL,
-            .count = (uint32_t)model_decode_integer(decoder, item, "succeededCount", UINT32_MAX, 0,
-                                                    UINT32_MAX)};
-    }
-    run->success_rules = rules;
-    run->success_rules_count = count;
-}
-
 /* ---- Rules that involve the rest of the Job */
 
 static void check_success_rule(struct model_checker *checker, const json_t *rule,

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "decode/decoder.h"
+#include "decode/template.h"
 #include "kinds/common.h"
 
 /* Tolerations that every DaemonSet gets, as in Kubernetes, so that monitoring and networking pods
@@ -95,7 +95,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 
 /* ---- Decoding */
 
-static void add_tolerations(struct model_decoder *decoder, struct model_workload *workload)
+static void add_tolerations(struct derivation *decoder, struct model_workload *workload)
 {
     size_t count = 0;
     const struct kube_toleration **all =
@@ -116,16 +116,19 @@ static void add_tolerations(struct model_decoder *decoder, struct model_workload
     workload->tolerations = (struct kube_toleration_list){all, count};
 }
 
-static void decode(struct model_decoder *decoder, const json_t *spec,
-                   struct model_workload *workload)
+static void decode(struct derivation *decoder, struct bytes text, struct model_workload *workload)
 {
-    workload->strategy =
-        model_decode_strategy(decoder, model_decode_object(decoder, spec, "updateStrategy"));
-    workload->min_ready_seconds =
-        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
-    workload->revision_history_limit =
-        (uint32_t)model_decode_integer(decoder, spec, "revisionHistoryLimit", 10, 0, INT32_MAX);
-    workload->selector = model_decode_selector(decoder, spec, "selector");
+    KUBE_LOCAL(daemon_set_spec, spec, text);
+    derive_template(decoder, spec->template, spec->invalid_field, NO_SLOT_CLAIMS, workload);
+    const struct kube_rolling_update_daemon_set *rolling = spec->update_strategy->rolling_update;
+    workload->strategy = (struct model_strategy){
+        .on_delete = spec->update_strategy->type == KUBE_STRATEGY_ON_DELETE,
+        .surge = derive_share(decoder, rolling->has_max_surge, rolling->max_surge),
+        .unavailable =
+            derive_share(decoder, rolling->has_max_unavailable, rolling->max_unavailable)};
+    workload->min_ready_seconds = spec->min_ready_seconds;
+    workload->revision_history_limit = spec->revision_history_limit;
+    workload->selector = KUBE_COPY(&decoder->arena, spec->selector);
     add_tolerations(decoder, workload);
 }
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "decode/decoder.h"
+#include "decode/template.h"
 #include "kinds/common.h"
 #include "model/object/revision.h"
 
@@ -73,21 +73,22 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                           "delete the Deployment first or use another name");
 }
 
-static void decode(struct model_decoder *decoder, const json_t *spec,
-                   struct model_workload *workload)
+static void decode(struct derivation *decoder, struct bytes text, struct model_workload *workload)
 {
-    workload->replicas =
-        (uint32_t)model_decode_integer(decoder, spec, "replicas", 1, 0, MODEL_REPLICAS_MAX);
-    workload->paused = model_decode_boolean(decoder, spec, "paused", false);
-    workload->strategy =
-        model_decode_strategy(decoder, model_decode_object(decoder, spec, "strategy"));
-    workload->min_ready_seconds =
-        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
-    workload->progress_deadline_seconds =
-        (uint32_t)model_decode_integer(decoder, spec, "progressDeadlineSeconds", 600, 0, INT32_MAX);
-    workload->revision_history_limit =
-        (uint32_t)model_decode_integer(decoder, spec, "revisionHistoryLimit", 10, 0, INT32_MAX);
-    workload->selector = model_decode_selector(decoder, spec, "selector");
+    KUBE_LOCAL(deployment_spec, spec, text);
+    derive_template(decoder, spec->template, spec->invalid_field, NO_SLOT_CLAIMS, workload);
+    const struct kube_rolling_update_deployment *rolling = spec->strategy->rolling_update;
+    workload->strategy = (struct model_strategy){
+        .recreate = spec->strategy->type == KUBE_STRATEGY_RECREATE,
+        .surge = derive_share(decoder, rolling->has_max_surge, rolling->max_surge),
+        .unavailable =
+            derive_share(decoder, rolling->has_max_unavailable, rolling->max_unavailable)};
+    workload->replicas = spec->replicas;
+    workload->paused = spec->paused;
+    workload->progress_deadline_seconds = spec->progress_deadline_seconds;
+    workload->min_ready_seconds = spec->min_ready_seconds;
+    workload->revision_history_limit = spec->revision_history_limit;
+    workload->selector = KUBE_COPY(&decoder->arena, spec->selector);
 }
 
 /* ---- Columns */

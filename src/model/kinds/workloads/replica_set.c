@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "decode/decoder.h"
+#include "decode/template.h"
 #include "kinds/common.h"
 
 #define CAUSE_MISMATCH MODEL_AT("template.metadata.labels", INVALID, "do not match spec.selector")
@@ -74,15 +74,19 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                           "delete the ReplicaSet first or use another name");
 }
 
-static void decode(struct model_decoder *decoder, const json_t *spec,
-                   struct model_workload *workload)
+static void decode(struct derivation *decoder, struct bytes text, struct model_workload *workload)
 {
-    /* A ReplicaSet that records a Deployment's revision has no replicas field, so it gets 0
-     * pods. */
-    workload->replicas =
-        (uint32_t)model_decode_integer(decoder, spec, "replicas", 0, 0, MODEL_REPLICAS_MAX);
-    workload->min_ready_seconds =
-        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
+    KUBE_LOCAL(replica_set_spec, spec, text);
+    /* The selector is not needed, and has another form in a ReplicationController. */
+    derive_template(decoder, spec->template,
+                    spec->invalid_field == spec->selector->invalid_field
+                        ? spec->template->invalid_field
+                        : spec->invalid_field,
+                    NO_SLOT_CLAIMS, workload);
+    /* A ReplicaSet that records a Deployment's revision has no replicas field, so it gets 0 pods.
+     */
+    workload->replicas = spec->has_replicas ? spec->replicas : 0;
+    workload->min_ready_seconds = spec->min_ready_seconds;
     /* When a pod must move to another node, start its replacement first. */
     workload->strategy.surge = (struct model_int_or_percent){.amount = 1};
 }

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "decode/decoder.h"
+#include "decode/template.h"
 #include "kinds/common.h"
 #include "pod/pvc_templates.h"
 #include "validation/formats.h"
@@ -126,26 +126,28 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 
 /* ---- Decoding */
 
-static void decode(struct model_decoder *decoder, const json_t *spec,
-                   struct model_workload *workload)
+static void decode(struct derivation *decoder, struct bytes text, struct model_workload *workload)
 {
-    static const char *const policies[] = {"OrderedReady", "Parallel", NULL};
-    const json_t *strategy = model_decode_object(decoder, spec, "updateStrategy");
-    workload->replicas =
-        (uint32_t)model_decode_integer(decoder, spec, "replicas", 1, 0, MODEL_REPLICAS_MAX);
-    workload->strategy = model_decode_strategy(decoder, strategy);
-    workload->strategy.partition = (uint32_t)model_decode_integer(
-        decoder, model_decode_object(decoder, strategy, "rollingUpdate"), "partition", 0, 0,
-        INT32_MAX);
-    workload->in_order =
-        model_decode_choice(decoder, spec, "podManagementPolicy", policies, 0) == 0;
-    workload->first_ordinal = (uint32_t)model_decode_integer(
-        decoder, model_decode_object(decoder, spec, "ordinals"), "start", 0, 0, MODEL_ORDINAL_MAX);
-    workload->min_ready_seconds =
-        (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
-    workload->revision_history_limit =
-        (uint32_t)model_decode_integer(decoder, spec, "revisionHistoryLimit", 10, 0, INT32_MAX);
-    workload->selector = model_decode_selector(decoder, spec, "selector");
+    KUBE_LOCAL(stateful_set_spec, spec, text);
+    const char *names[MODEL_CLAIM_TEMPLATES_MAX];
+    struct model_strings claims = {.items = names};
+    if (spec->volume_claim_templates.count <= MODEL_CLAIM_TEMPLATES_MAX)
+        KUBE_FOREACH (claim, spec->volume_claim_templates)
+            names[claims.count++] = claim->metadata->name;
+    derive_template(decoder, spec->template, spec->invalid_field, claims, workload);
+    const struct kube_rolling_update_stateful_set_strategy *rolling =
+        spec->update_strategy->rolling_update;
+    workload->strategy =
+        (struct model_strategy){.on_delete = spec->update_strategy->type == KUBE_STRATEGY_ON_DELETE,
+                                .partition = rolling->partition,
+                                .unavailable = derive_share(decoder, rolling->has_max_unavailable,
+                                                            rolling->max_unavailable)};
+    workload->replicas = spec->replicas;
+    workload->in_order = spec->pod_management_policy != KUBE_POD_MANAGEMENT_PARALLEL;
+    workload->first_ordinal = spec->ordinals->start;
+    workload->min_ready_seconds = spec->min_ready_seconds;
+    workload->revision_history_limit = spec->revision_history_limit;
+    workload->selector = KUBE_COPY(&decoder->arena, spec->selector);
 }
 
 static void individualize(const json_t *object, const struct model_pod_identity *place,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
 
@@ -173,15 +174,17 @@ END_TEST
 
 START_TEST(the_first_matching_success_rule_decides)
 {
-    static const struct model_success_rule rules[] = {
-        {"0,2", UINT32_MAX}, {"1-3", 2}, {"", 0}, {NULL, 2}};
+    KUBE_LOCAL(success_policy, policy,
+               bytes_of_string(
+                   "{\"rules\":[{\"succeededIndexes\":\"0,2\"},"
+                   "{\"succeededIndexes\":\"1-3\",\"succeededCount\":2},"
+                   "{\"succeededIndexes\":\"\",\"succeededCount\":0},{\"succeededCount\":2}]}"));
     static const struct {
         const char *succeeded;
         uint32_t rule;
     } cases[] = {{"----", JOB_NO_RULE}, {"s---", JOB_NO_RULE}, {"s-s-", 0},
                  {"-s-s", 1},           {"ss--", 3},           {"ssss", 0}};
-    spec.run.success_rules = rules;
-    spec.run.success_rules_count = sizeof(rules) / sizeof(rules[0]);
+    spec.run.success_rules = policy->rules;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         for (int k = 0; k < SLOTS; k++)
             slots[k].outcome.succeeded = cases[i].succeeded[k] == 's';
@@ -192,8 +195,9 @@ END_TEST
 
 START_TEST(a_job_that_meets_its_success_policy_completes_once_its_pods_are_gone)
 {
-    spec.run.success_rules = &(struct model_success_rule){"0", UINT32_MAX};
-    spec.run.success_rules_count = 1;
+    KUBE_LOCAL(success_policy, policy,
+               bytes_of_string("{\"rules\":[{\"succeededIndexes\":\"0\"}]}"));
+    spec.run.success_rules = policy->rules;
     slots[0].outcome.succeeded = slots[1].own.present = true;
     view.pods.active = slots[1].count = slots[1].running = 1;
     slots[2].outcome.failures = 7; /* A failure takes precedence until the match is recorded. */

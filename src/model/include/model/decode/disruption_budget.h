@@ -9,13 +9,11 @@
 #include "model/types.h"
 
 struct model_budget {
-    bool selects; /* False if the budget has no selector and so matches no pods. */
-    const struct kube_label_selector *selector;
+    const struct kube_label_selector *selector; /* If it is unset, no pod matches. */
     bool lacks_share; /* It has neither field, and so allows no eviction, as in Kubernetes. */
     bool is_max_unavailable; /* True if `share` is maxUnavailable, false if minAvailable. */
     struct model_int_or_percent share;
     bool always_evict_unhealthy; /* unhealthyPodEvictionPolicy: AlwaysAllow */
-    void *memory;
 };
 
 /* The pods that a budget selects. */
@@ -33,9 +31,8 @@ struct model_budget_state {
     uint32_t allowed;
 };
 
-/* Decodes the object `budget`. Returns false, with nothing to free, if it is not canonical. */
-bool model_budget_decode(const json_t *budget, struct model_budget *ret_budget);
-void model_budget_fini(struct model_budget *budget);
+/* The result borrows its selector from `spec`. A corrupt budget selects no pods. */
+struct model_budget model_budget_of(const struct kube_pod_disruption_budget_spec *spec);
 
 /* Returns true if the budget selects `pod`, an API object in the same namespace. */
 bool model_budget_selects(const struct model_budget *budget, const json_t *pod);

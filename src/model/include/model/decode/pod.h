@@ -102,6 +102,7 @@ const struct model_volume *model_pod_volume(const struct model_pod *pod, const c
 /* The API only warns about a malformed option, which must stay out of resolv.conf. */
 bool model_dns_option_is_valid(const struct kube_pod_dns_config_option *option);
 
+bool model_amounts_are_valid(struct model_pairs amounts);
 /* Return an amount in millicores or whole units, or 0. A missing request defaults to the limit. */
 uint64_t model_limit_of(const struct kube_resource_requirements *resources, const char *name);
 uint64_t model_request_of(const struct kube_resource_requirements *resources, const char *name);

@@ -68,28 +68,6 @@ struct model_pod_rule {
     bool honors_taints; /* Exclude nodes whose taints are not tolerated. */
 };
 
-/* A Job's podFailurePolicy. The first matching rule decides the action for a failed pod. */
-enum model_failure_action {
-    MODEL_FAILURE_COUNT, /* Count the failure. This is the default. */
-    MODEL_FAILURE_IGNORE,
-    MODEL_FAILURE_FAIL_INDEX,
-    MODEL_FAILURE_FAIL_JOB,
-};
-struct model_failure_rule {
-    enum model_failure_action action;
-    bool on_disruption;    /* Matches disrupted pods instead of exit codes. */
-    const char *container; /* Container name, or "" for any container. */
-    bool others;           /* Match the nonzero exit codes that are not in `codes`. */
-    const int32_t *codes;
-    size_t codes_count;
-};
-
-/* A rule of a Job's successPolicy. */
-struct model_success_rule {
-    const char *indexes; /* Such as "0,2-3". NULL if every index counts. */
-    uint32_t count;      /* How many of them must succeed; UINT32_MAX for all. */
-};
-
 /* The settings of a Job, whose pods run to completion. */
 struct model_job {
     uint32_t parallelism;
@@ -104,10 +82,8 @@ struct model_job {
     bool has_deadline;
     uint32_t deadline_seconds;
     int64_t ttl_seconds; /* ttlSecondsAfterFinished, or -1 to keep the Job. */
-    const struct model_failure_rule *rules;
-    size_t rules_count;
-    const struct model_success_rule *success_rules;
-    size_t success_rules_count;
+    struct kube_pod_failure_policy_rule_list failure_rules;
+    struct kube_success_policy_rule_list success_rules;
 };
 
 /* A PersistentVolumeClaim that each pod uses. Lists of these are sorted by name. */
@@ -132,7 +108,7 @@ struct model_workload {
     uint32_t min_ready_seconds;
     uint32_t progress_deadline_seconds;
     uint32_t revision_history_limit;
-    const struct kube_label_selector *selector; /* Empty for a Pod. */
+    const struct kube_label_selector *selector; /* Set only for kinds with rollouts. */
     struct model_job run;
 
     /* The remaining fields describe the workload's pods. */

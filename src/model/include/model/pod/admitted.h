@@ -22,8 +22,8 @@ int model_admitted_check(const json_t *before, struct bytes after, struct error 
 /* Appends the mutated workload that runs `pod`, which is a Pod or a pod template. */
 void model_admitted_workload(struct bytes workload, uint64_t template_hash, struct bytes pod,
                              struct buf *ret_body);
-/* Returns true for a parsed mutated workload. Sets `ret_template_hash` unless it is NULL. */
-bool model_admitted_is_mutated(const json_t *workload, uint64_t *ret_template_hash);
+/* Returns true if the template of the workload is a mutated pod. */
+bool model_admitted_is_mutated(const json_t *workload);
 /* Returns the pod template of any workload. */
 struct bytes model_admitted_template(struct bytes workload);
 /* Returns true if the template has schedulingGates, or waits for another scheduler. */
