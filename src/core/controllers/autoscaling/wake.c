@@ -10,6 +10,7 @@
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "scale_target.h"
+#include "state/owner_index.h"
 #include "writes/writer.h"
 
 /* Writes a decision on any node. It keeps the metrics that users see. */
@@ -174,32 +175,20 @@ void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_
     }
 }
 
-struct abandoned {
-    const struct store *store;
-    const char *target_key; /* The current target, or "". */
-    char found[MODEL_KEY_TEXT_BYTES_MAX];
-};
-
-static void note_abandoned(void *context, const char *key)
-{
-    struct abandoned *abandoned = context;
-    const struct store_object *object = store_object(abandoned->store, key);
-    char target_key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (object != NULL && model_decision_target(key, target_key) &&
-        strcmp(target_key, abandoned->target_key) != 0 &&
-        KUBE_OF(scale_decision, object)->spec->replicas == 0)
-        (void)snprintf(abandoned->found, sizeof(abandoned->found), "%s", key);
-}
-
 bool autoscaler_release(const struct object_view *view, const struct object_writer *writer)
 {
     const struct store_object *target = autoscaler_scaled(view->store, view->object);
-    struct abandoned abandoned = {.store = view->store,
-                                  .target_key = target != NULL ? target->key : ""};
-    object_each_owned(writer, note_abandoned, &abandoned);
-    if (abandoned.found[0] != '\0')
-        object_delete(writer, abandoned.found);
-    return abandoned.found[0] != '\0';
+    char found[MODEL_KEY_TEXT_BYTES_MAX] = "", target_key[MODEL_KEY_TEXT_BYTES_MAX];
+    OWNED_FOREACH (owned, &view->control->tasks, view->object->key) {
+        const struct store_object *object = store_object(view->store, owned->child);
+        if (object != NULL && model_decision_target(object->key, target_key) &&
+            (target == NULL || strcmp(target_key, target->key) != 0) &&
+            KUBE_OF(scale_decision, object)->spec->replicas == 0)
+            (void)snprintf(found, sizeof(found), "%s", object->key);
+    }
+    if (found[0] != '\0')
+        object_delete(writer, found);
+    return found[0] != '\0';
 }
 
 /* Only the name of an extended resource has a slash. */

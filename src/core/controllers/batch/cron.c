@@ -11,7 +11,9 @@
 #include "model/object/owner.h"
 #include "model/units/cron.h"
 #include "model/units/timestamp.h"
+#include "state/owner_index.h"
 #include "state/progress_records.h"
+#include "writes/writer.h"
 
 #define MINUTE_DIGITS_MAX 10
 #define MINUTE_MS         60000
@@ -68,9 +70,8 @@ static uint64_t history_minute(struct scheduled *scheduled, uint64_t minute)
     return is_future ? 0 : minute;
 }
 
-static void note_run(void *context, const char *text)
+static void note_run(struct scheduled *scheduled, const char *text)
 {
-    struct scheduled *scheduled = context;
     struct model_owner owners[MODEL_OWNERS_MAX];
     struct scheduled_run run = {.end = {.state = SCHEDULE_ACTIVE}};
     struct model_key key;
@@ -109,7 +110,10 @@ static void forget_runs(struct scheduled *scheduled)
 static void find_runs(struct scheduled *scheduled, const struct object_writer *writer)
 {
     forget_runs(scheduled);
-    object_each_owned(writer, note_run, scheduled);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)model_key_format(&scheduled->key, key);
+    OWNED_FOREACH (owned, &writer->ctx->control->tasks, key)
+        note_run(scheduled, owned->child);
     if (scheduled->runs_count == 0)
         return;
     qsort(scheduled->runs, scheduled->runs_count, sizeof(scheduled->runs[0]), compare_runs);

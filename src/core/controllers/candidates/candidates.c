@@ -6,7 +6,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "controllers/source_names.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/source_copy.h"
 
 /* Score weights for bin packing. Node preferences rank first, then the number of the workload's

@@ -11,7 +11,6 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "control_internal.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"

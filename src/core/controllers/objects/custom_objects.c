@@ -7,12 +7,10 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "control_internal.h"
 #include "model/custom/object.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "store/deleted_version.h"
 #include "store/hlc.h"

@@ -78,10 +78,6 @@ void object_expire(const struct object_writer *writer);
 void object_change(const struct object_writer *writer, json_t *document);
 /* Removes a finalizer from the object being reconciled, which may delete the object. */
 void object_release(const struct object_writer *writer, const char *finalizer);
-/* Visits the keys of the objects owned by this object or an earlier one of the same name. `visit`
- * must not write. */
-void object_each_owned(const struct object_writer *writer,
-                       void (*visit)(void *context, const char *key), void *context);
 
 struct object_controller {
     /* The controller reconciles all objects of `kind`. If that is NULL, it reconciles the objects

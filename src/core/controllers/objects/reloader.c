@@ -6,8 +6,6 @@
 #include <string.h>
 
 #include "control_internal.h"
-#include "model/encoding/json_parser.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/reseal.h"
 #include "model/pod/config_refs.h"
 #include "object_controller.h"

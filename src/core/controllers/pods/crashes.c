@@ -6,8 +6,6 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/failure_record.h"
 #include "writes/writer.h"
 

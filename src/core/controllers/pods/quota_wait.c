@@ -8,7 +8,6 @@
 #include "base/json_foreach.h"
 #include "control_internal.h"
 #include "model/admission/quota.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"

@@ -3,8 +3,6 @@
 #include <string.h>
 
 #include "control_internal.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 

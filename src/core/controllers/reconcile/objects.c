@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "claims/matching.h"
 #include "control_internal.h"
-#include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"

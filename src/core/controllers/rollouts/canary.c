@@ -18,7 +18,6 @@
 #include "controllers/canaries.h"
 #include "model/decode/ingress.h"
 #include "model/decode/service.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/owner.h"

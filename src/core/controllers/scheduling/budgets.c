@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "model/decode/disruption_budget.h"
-#include "model/encoding/json_parser.h"
 
 /* One decision reads at most this many budgets. Further ones protect nothing. */
 #define BUDGETS_MAX 256

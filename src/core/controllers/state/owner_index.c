@@ -75,13 +75,6 @@ struct object_owned *owned_next(const struct object_tasks *tasks, const char *ow
     return owned != NULL && strcmp(owned->owner, owner) == 0 ? owned : NULL;
 }
 
-void owned_each(const struct object_tasks *tasks, const char *owner, owned_visit visit,
-                void *context)
-{
-    OWNED_FOREACH (owned, tasks, owner)
-        visit(context, owned->child);
-}
-
 void owned_each_owner(const struct object_tasks *tasks, const char *child, owned_visit visit,
                       void *context)
 {

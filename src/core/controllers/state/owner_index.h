@@ -22,9 +22,6 @@ struct object_owned *owned_next(const struct object_tasks *tasks, const char *ow
 /* Updates the index for `key`. `object` is its current object, or NULL. */
 void owned_note(struct object_tasks *tasks, const char *key, const struct store_object *object);
 typedef void (*owned_visit)(void *context, const char *key);
-/* Visits the dependents of `owner`. `visit` must not change ownership. */
-void owned_each(const struct object_tasks *tasks, const char *owner, owned_visit visit,
-                void *context);
 /* Visits the owners of `child`, as last indexed. */
 void owned_each_owner(const struct object_tasks *tasks, const char *child, owned_visit visit,
                       void *context);

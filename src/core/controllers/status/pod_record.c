@@ -2,8 +2,6 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/status_register.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)

@@ -1,7 +1,6 @@
 /* Chooses the state that clients see of a stored Pod (docs/adr/0182). */
 #include "base/bytes.h"
 #include "controllers/pod_objects.h"
-#include "model/encoding/json_field.h"
 #include "model/pod/mirror.h"
 #include "status/pod_record.h"
 

@@ -3,9 +3,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_text.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "status/pending_counts.h"

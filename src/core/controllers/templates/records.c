@@ -6,7 +6,6 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
 #include "model/encoding/json_slice.h"

@@ -4,7 +4,6 @@
 #include "base/json_foreach.h"
 #include "control_internal.h"
 #include "model/admission/pod_security.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "store/count.h"
 #include "templates/retention.h"

@@ -6,7 +6,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "state/index_ranges.h"
 #include "state/owner_index.h"

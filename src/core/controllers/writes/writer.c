@@ -3,13 +3,11 @@
 
 #include "base/memory_auto.h"
 #include "controllers/quota_usage.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume_policy.h"
-#include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "state/owner_index.h"
 #include "writes/writer.h"
@@ -328,13 +326,6 @@ void object_own(const struct object_writer *writer, const char *key, bool owns)
                   &(struct control_write){.key = key, .body = {body.data, body.size_bytes}});
 }
 
-void object_each_owned(const struct object_writer *writer,
-                       void (*visit)(void *context, const char *key), void *context)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    owned_each(&writer->ctx->control->tasks, model_key_format(&writer->key, text), visit, context);
-}
-
 void object_release(const struct object_writer *writer, const char *finalizer)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -346,18 +337,6 @@ void object_release(const struct object_writer *writer, const char *finalizer)
         object_submit(writer,
                       &(struct control_write){.key = text, .body = {body.data, body.size_bytes}});
     }
-}
-
-struct children {
-    char **keys;
-    size_t count, capacity;
-};
-
-static void note_child(void *context, const char *child)
-{
-    struct children *children = context;
-    MEM_GROW(children->keys, children->count, children->capacity);
-    children->keys[children->count++] = mem_strdup(child);
 }
 
 /* An autoscaler's decision, a PodAdmission and a JobProgress object are never orphaned. No user
@@ -373,18 +352,22 @@ static bool stays_with_owner(const char *key)
 void control_disown(struct control *control, const struct control_view *view, const char *owner_key,
                     const uint8_t owner_uid[static 16], const struct control_output *output)
 {
-    struct children children = {.keys = NULL};
-    owned_each(&control->tasks, owner_key, note_child, &children);
-    for (size_t i = 0; i < children.count; i++) {
-        const struct store_object *object = store_object(view->store, children.keys[i]);
+    char **keys = NULL;
+    size_t count = 0, capacity = 0;
+    OWNED_FOREACH (owned, &control->tasks, owner_key) {
+        MEM_GROW(keys, count, capacity);
+        keys[count++] = mem_strdup(owned->child);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct store_object *object = store_object(view->store, keys[i]);
         buf_auto_t body = BUF_INIT;
         if (object != NULL && !stays_with_owner(object->key)) {
             model_remove_owner(object->body, owner_uid, &body);
             (void)output->write_object(
-                output->context, &(struct control_write){.key = children.keys[i],
-                                                         .body = {body.data, body.size_bytes}});
+                output->context,
+                &(struct control_write){.key = keys[i], .body = {body.data, body.size_bytes}});
         }
-        mem_free(children.keys[i]);
+        mem_free(keys[i]);
     }
-    mem_free(children.keys);
+    mem_free(keys);
 }
