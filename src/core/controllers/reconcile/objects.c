@@ -137,11 +137,11 @@ static void mark_config_users(struct marking *marking, const char *config_key)
 /* Queues the PersistentVolumes that may name a deleted PVC. */
 static void mark_volumes_of(const struct marking *marking, const char *claim_key)
 {
+    const char *name = strrchr(claim_key, '/') + 1;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     STORE_OBJECTS_FOREACH (pv, marking->store,
                            model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
-        if (strcmp(KUBE_OF(persistent_volume, pv)->spec->claim_ref->name,
-                   strrchr(claim_key, '/') + 1) == 0)
+        if (memmem(pv->body.data, pv->body.size_bytes, name, strlen(name)) != NULL)
             mark(marking, pv);
 }
 
