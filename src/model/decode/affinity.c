@@ -1,7 +1,5 @@
 /* Decodes node affinity, pod affinity and topologySpreadConstraints. */
-#include "decoder.h"
-#include "encoding/json/json.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "template.h"
 
 #define REQUIRED  required_during_scheduling_ignored_during_execution
@@ -63,28 +61,9 @@ void derive_affinity(struct model_arena *arena, const struct kube_pod_spec *spec
         *rule++ = spread_rule(KUBE_COPY(arena, spread));
 }
 
-struct model_pairs model_labels_decode(struct bytes canonical, void **ret_memory)
-{
-    struct model_decoder decoder = {.invalid_field = ""};
-    model_json_prepare();
-    json_auto_t *json = model_outline_parse(canonical);
-    const struct model_pairs labels =
-        model_decode_pairs(&decoder, json_object_get(json, "metadata"), "labels");
-    *ret_memory = decoder.arena.chunks;
-    return labels;
-}
-
-void model_labels_free(void *memory)
-{
-    model_arena_free(memory);
-}
-
 bool model_selector_matches_object(const struct kube_label_selector *selector,
                                    struct bytes canonical)
 {
-    void *memory;
-    const struct model_pairs labels = model_labels_decode(canonical, &memory);
-    bool matches = model_selector_matches(selector, &labels);
-    model_labels_free(memory);
-    return matches;
+    KUBE_LOCAL(object_meta, metadata, slice_member(canonical, "metadata"));
+    return model_selector_matches(selector, &metadata->labels);
 }

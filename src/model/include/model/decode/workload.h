@@ -150,9 +150,6 @@ struct model_workload {
 /* Parses a label value as an integer of at most 18 digits. Returns false if it is not one. */
 bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number);
 
-/* Decodes the labels of any canonical object. They are valid until `model_labels_free`. */
-struct model_pairs model_labels_decode(struct bytes canonical, void **ret_memory);
-void model_labels_free(void *memory);
 /* Returns true if the canonical object's labels match the selector. */
 bool model_selector_matches_object(const struct kube_label_selector *selector,
                                    struct bytes canonical);
