@@ -133,15 +133,8 @@ void control_report_usage(struct control *control, const struct control_view *vi
         autoscalers_expire(&control->autoscalers, view->now.boot_ms);
     }
     (void)model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
-    /* A wake-up writes to the store, so each autoscaler needs a new walk. */
-    for (const char *after = NULL, *last = ""; last != after;) {
-        after = last;
-        STORE_OBJECTS_FOREACH (autoscaler, view->store, prefix, .after = after) {
-            last = autoscaler->key;
-            report_autoscaler(&reporter, autoscaler);
-            break;
-        }
-    }
+    STORE_OBJECTS_FOREACH (autoscaler, view->store, prefix)
+        report_autoscaler(&reporter, autoscaler);
     scale_cache_fini(&cache);
 }
 

@@ -194,7 +194,7 @@ struct store_position index_begin(const struct index *index, struct index_at at)
 
 uint32_t index_step(const struct index *index, struct store_position *position)
 {
-    ASSERT(position->changes_count == index->changes_count);
+    ASSERT(index_holds(index, position));
     const struct index_at at = {position->run, position->offset};
     const uint32_t id = index_get(index, at);
     if (id != INDEX_NONE)

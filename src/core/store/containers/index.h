@@ -45,7 +45,7 @@ struct index {
     struct index_at *finger;
     size_t runs_count, runs_capacity, heads_capacity;
     uint32_t count;
-    uint32_t changes_count; /* Insertions and removals, for the assertion in `index_step`. */
+    uint32_t changes_count; /* Insertions and removals, which invalidate positions. */
 };
 
 /* A position in the index. Any change to the index invalidates it. */
@@ -71,7 +71,11 @@ uint32_t index_find(const struct index *index, const void *probe);
 uint32_t index_get(const struct index *index, struct index_at at);
 struct index_at index_first(void);
 struct index_at index_next(const struct index *index, struct index_at at);
-/* Begin a loop at `at`, and return its next item or `INDEX_NONE`. The index must not change. */
+static inline bool index_holds(const struct index *index, const struct store_position *position)
+{
+    return position->has_begun && position->changes_count == index->changes_count;
+}
+/* Begin a loop at `at`, and return its next item or `INDEX_NONE`. The position must hold. */
 struct store_position index_begin(const struct index *index, struct index_at at);
 uint32_t index_step(const struct index *index, struct store_position *position);
 /* Returns the item before `at`, or `INDEX_NONE` at the beginning. */

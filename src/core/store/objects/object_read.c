@@ -72,7 +72,7 @@ const struct store_object *store_next_object(struct store_objects_walk *walk)
     const struct store *store = walk->store;
     const struct index *index = &store->entries_by_key;
     store_objects_leave(walk);
-    if (!walk->position.has_begun) {
+    if (!index_holds(index, &walk->position)) {
         const bool resumes = walk->after != NULL && strcmp(walk->after, walk->prefix) >= 0;
         const struct entry_probe probe = {
             .key = resumes ? walk->after : walk->prefix, .hlc = UINT64_MAX, .node = UINT64_MAX};
@@ -89,6 +89,7 @@ const struct store_object *store_next_object(struct store_objects_walk *walk)
             trail_enter(&store->reads->trail, object->key, object->version.hlc,
                         object->version.node);
             walk->is_in_trail = true;
+            walk->after = memcpy(walk->last_key, object->key, strlen(object->key) + 1);
             return object;
         }
     }

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "store/pod_phase.h"
 #include "wire/peek.h"
 
@@ -103,43 +102,59 @@ void store_each_assignment_after(const struct store *store,
             return;
 }
 
-static void slot_walk_begin(struct store_assignments_walk *walk)
+/* Moves to `probe`, or behind the cursor `walk->after` if there is one. */
+static void walk_seek(struct store_assignments_walk *walk, const struct index *index,
+                      struct record_probe probe)
 {
-    const struct index *index = &walk->store->assignments_by_slot;
     const struct store_assignment_cursor *after = walk->after;
-    struct record_probe probe = {.workload_uid = walk->workload_uid};
-    ASSERT((walk->workload_uid != NULL) + (walk->slot != NULL) + (after != NULL) <= 1);
-    if (walk->slot != NULL) {
-        probe.workload_uid = walk->workload_uid = walk->slot->workload_uid;
-        probe.ordinal = walk->slot->ordinal;
-    } else if (after != NULL) {
+    if (after != NULL)
         probe = (struct record_probe){.kind = RECORD_ASSIGNMENT,
                                       .workload_uid = after->workload_uid,
                                       .ordinal = after->ordinal,
                                       .node = after->node,
                                       .pod_uid = after->pod_uid};
-    }
-    struct index_at at = probe.workload_uid != NULL ? index_lower(index, &probe) : index_first();
+    struct index_at at = index_lower(index, &probe);
     if (after != NULL && index_find(index, &probe) != INDEX_NONE)
         at = index_next(index, at);
     walk->position = index_begin(index, at);
+}
+
+/* Remembers where to continue if the store changes. Returns `id`. */
+static uint32_t walk_reach(struct store_assignments_walk *walk, uint32_t id)
+{
+    const struct record *record = record_at(walk->store, id);
+    memcpy(walk->last.workload_uid, workload_at(walk->store, record->workload)->uid, 16);
+    memcpy(walk->last.pod_uid, record->pod_uid, 16);
+    walk->last.ordinal = record->ordinal;
+    walk->last.node = node_id(record_node_at(walk->store, record->node));
+    walk->after = &walk->last;
+    return id;
 }
 
 /* Returns the next assignment's ID, or `INDEX_NONE`. */
 static uint32_t slot_walk_next(struct store_assignments_walk *walk)
 {
     const struct store *store = walk->store;
-    if (!walk->position.has_begun)
-        slot_walk_begin(walk);
+    const bool has_workload = walk->workload_uid != NULL || walk->slot != NULL;
+    struct store_assignment_cursor *last = &walk->last;
+    if (!walk->position.has_begun && has_workload) {
+        memcpy(last->workload_uid,
+               walk->slot != NULL ? walk->slot->workload_uid : walk->workload_uid, 16);
+        last->ordinal = walk->slot != NULL ? walk->slot->ordinal : 0;
+    }
+    if (!index_holds(&store->assignments_by_slot, &walk->position))
+        walk_seek(
+            walk, &store->assignments_by_slot,
+            (struct record_probe){.workload_uid = last->workload_uid, .ordinal = last->ordinal});
     for (uint32_t id;
          (id = index_step(&store->assignments_by_slot, &walk->position)) != INDEX_NONE;) {
         const struct record *record = record_at(store, id);
-        if ((walk->workload_uid != NULL &&
-             memcmp(workload_at(store, record->workload)->uid, walk->workload_uid, 16) != 0) ||
-            (walk->slot != NULL && record->ordinal != walk->slot->ordinal))
+        if ((has_workload &&
+             memcmp(workload_at(store, record->workload)->uid, last->workload_uid, 16) != 0) ||
+            (walk->slot != NULL && record->ordinal != last->ordinal))
             break;
         if (record_is_stale(store, record) == walk->is_stale)
-            return id;
+            return walk_reach(walk, id);
     }
     return INDEX_NONE;
 }
@@ -317,15 +332,15 @@ static uint32_t node_walk_next(struct store_assignments_walk *walk)
 {
     const struct index *index = &walk->store->records_by_node;
     const struct record_probe probe = {.node = walk->node, .kind = RECORD_ASSIGNMENT};
-    if (!walk->position.has_begun)
-        walk->position = index_begin(index, index_lower(index, &probe));
+    if (!index_holds(index, &walk->position))
+        walk_seek(walk, index, probe);
     for (uint32_t id; (id = index_step(index, &walk->position)) != INDEX_NONE;) {
         const struct record *record = record_at(walk->store, id);
         if (record->kind != RECORD_ASSIGNMENT ||
             node_id(record_node_at(walk->store, record->node)) != walk->node)
             break;
         if (!record->tombstone)
-            return id;
+            return walk_reach(walk, id);
     }
     return INDEX_NONE;
 }

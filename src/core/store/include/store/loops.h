@@ -1,6 +1,6 @@
 /* Loops over the contents of the store. Each declares a pointer that is valid for one iteration.
- * `break`, `continue` and `return` work as usual. A body that adds or removes what the loop walks
- * must then leave the loop, which an assertion checks. */
+ * `break`, `continue` and `return` work as usual. The body may change the store. That
+ * invalidates the pointer, and the loop continues with whatever then follows the item. */
 #ifndef SHOAL_STORE_LOOPS_H
 #define SHOAL_STORE_LOOPS_H
 
@@ -46,6 +46,7 @@ struct store_objects_walk {
 
     struct store_position position;
     bool is_in_trail;
+    char last_key[WIRE_OBJECT_KEY_BYTES_MAX + 1];
 };
 
 struct store_assignments_walk {
@@ -58,6 +59,7 @@ struct store_assignments_walk {
 
     uint64_t node;
     struct store_position position;
+    struct store_assignment_cursor last;
     union {
         struct store_assignment_brief brief;
         struct wire_assignment assignment;
