@@ -38,7 +38,6 @@ struct slice {
     struct model_backup_batches running;
     wall_ms_t now_wall_ms;
     size_t visited_count;
-    char stale[MODEL_KEY_TEXT_BYTES_MAX]; /* A record to delete, or "". */
 };
 
 /* ---- Problems */
@@ -114,27 +113,7 @@ static void consider(const struct slice *slice, const struct core_backup *backup
     memcpy(pass->claim, record->claim, sizeof(pass->claim));
 }
 
-static bool consider_pvc(void *context, const struct store_object *pvc)
-{
-    struct slice *slice = context;
-    struct backup_pass *pass = &slice->agent->backups->pass;
-    struct core_backup backup;
-    if (core_backup_of_volume(slice->agent->core, pvc, &backup))
-        consider(slice, &backup);
-    (void)snprintf(pass->after, sizeof(pass->after), "%s", pvc->key);
-    return ++slice->visited_count < SLICE_MAX;
-}
-
 /* ---- The records of deleted PVCs. Their backups stay in the storage. */
-
-static bool find_stale(void *context, const struct store_object *record)
-{
-    struct slice *slice = context;
-    (void)snprintf(slice->agent->backups->swept, MODEL_KEY_TEXT_BYTES_MAX, "%s", record->key);
-    if (core_backup_record_is_stale(slice->agent->core, record))
-        (void)snprintf(slice->stale, sizeof(slice->stale), "%s", record->key);
-    return ++slice->visited_count < SLICE_MAX && slice->stale[0] == '\0';
-}
 
 static void on_swept(void *user, enum error_code code, const char *message, struct bytes object)
 {
@@ -145,14 +124,20 @@ static void on_swept(void *user, enum error_code code, const char *message, stru
 
 static void sweep(struct agent *agent)
 {
-    struct slice slice = {.agent = agent};
-    char after[MODEL_KEY_TEXT_BYTES_MAX];
+    char after[MODEL_KEY_TEXT_BYTES_MAX], stale[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    size_t count = 0;
     memcpy(after, agent->backups->swept, sizeof(after));
-    core_each_object_after(agent->core, MODEL_BACKUP_VOLUME_PREFIX, after, find_stale, &slice);
-    if (slice.stale[0] != '\0')
-        host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = slice.stale},
-                    on_swept, agent);
-    else if (slice.visited_count < SLICE_MAX)
+    CORE_OBJECTS_FOREACH (record, agent->core, MODEL_BACKUP_VOLUME_PREFIX, .after = after) {
+        (void)snprintf(agent->backups->swept, MODEL_KEY_TEXT_BYTES_MAX, "%s", record->key);
+        if (core_backup_record_is_stale(agent->core, record))
+            (void)snprintf(stale, sizeof(stale), "%s", record->key);
+        if (++count == SLICE_MAX || stale[0] != '\0')
+            break;
+    }
+    if (stale[0] != '\0')
+        host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = stale}, on_swept,
+                    agent);
+    else if (count < SLICE_MAX)
         agent->backups->swept[0] = '\0';
 }
 
@@ -176,7 +161,7 @@ static void on_timer(uv_timer_t *timer)
     struct agent *agent = timer->data;
     struct backup_pass *pass = &agent->backups->pass;
     struct slice slice = {.agent = agent, .now_wall_ms = agent_now().wall_ms};
-    struct core_backup cluster;
+    struct core_backup cluster, backup;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
     memcpy(after, pass->after, sizeof(after));
     if (after[0] == '\0') {
@@ -191,9 +176,15 @@ static void on_timer(uv_timer_t *timer)
     if (core_backup_plan(agent->core, &slice.plan)) {
         if (after[0] == '\0')
             consider(&slice, &cluster);
-        core_each_object_after(agent->core,
-                               model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                               after, consider_pvc, &slice);
+        CORE_OBJECTS_FOREACH (pvc, agent->core,
+                              model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
+                              .after = after) {
+            if (core_backup_of_volume(agent->core, pvc, &backup))
+                consider(&slice, &backup);
+            (void)snprintf(pass->after, sizeof(pass->after), "%s", pvc->key);
+            if (++slice.visited_count == SLICE_MAX)
+                break;
+        }
     }
     if (slice.visited_count == SLICE_MAX) {
         (void)uv_timer_start(timer, on_timer, 1, CHECK_MS);

@@ -8,8 +8,6 @@
 #include "base/assert.h"
 #include "base/memory_auto.h"
 #include "jobs.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "runtime/active_pods.h"
 #include "state/submit.h"
@@ -57,11 +55,10 @@ static bool find_data(const struct agent *agent, const char *claim, struct buf *
 static bool find_backup(const struct agent *agent, const char *claim,
                         struct core_backup *ret_backup)
 {
-    struct store_object pvc;
+    const struct store_object *pvc = claim[0] != '\0' ? core_get(agent->core, claim) : NULL;
     if (claim[0] == '\0')
         core_backup_of_cluster(agent->core, ret_backup);
-    else if (!core_object(agent->core, claim, &pvc) ||
-             !core_backup_of_volume(agent->core, &pvc, ret_backup))
+    else if (pvc == NULL || !core_backup_of_volume(agent->core, pvc, ret_backup))
         return false;
     return ret_backup->node == agent->identity.id && !ret_backup->is_excluded;
 }
@@ -217,7 +214,6 @@ static void add_task(struct batch *batch, const struct core_backup *backup,
                      enum model_backup_task kind)
 {
     struct backup_task *task = &batch->tasks[batch->count++];
-    struct store_object pvc;
     *task = (struct backup_task){.agent = batch->agent,
                                  .plan = &batch->plan,
                                  .cancelled = &batch->cancelled,
@@ -227,11 +223,10 @@ static void add_task(struct batch *batch, const struct core_backup *backup,
                                  .backup = *backup};
     model_backup_begin(&batch->plan, kind, batch->agent->identity.id, agent_now().wall_ms,
                        &task->backup.record);
-    if (!core_object(batch->agent->core, backup->record.claim, &pvc))
-        return;
-    json_auto_t *json = model_body_parse(pvc.body);
+    const struct kube_persistent_volume_claim *pvc =
+        KUBE_OF(persistent_volume_claim, core_get(batch->agent->core, backup->record.claim));
     (void)snprintf(task->size, sizeof(task->size), "%s",
-                   field_text(json, "spec.resources.requests.storage"));
+                   model_pairs_text(&pvc->spec->resources->requests, "storage"));
 }
 
 struct companions {
@@ -240,17 +235,17 @@ struct companions {
     json_t *paths;   /* The set of host paths that are mounted together with it. */
 };
 
-static bool add_companion(void *context, const struct store_object *pvc)
+static bool add_companion(struct companions *companions, const struct store_object *pvc)
 {
-    struct companions *companions = context;
     struct batch *batch = companions->batch;
     struct core_backup backup;
     buf_auto_t path = BUF_INIT;
     if (strcmp(pvc->key, batch_claim(batch)) != 0 && find_backup(batch->agent, pvc->key, &backup) &&
         model_backup_due(&batch->plan, &backup.record, agent_now().wall_ms) == MODEL_BACKUP_RUN &&
         find_data(batch->agent, pvc->key, &path) &&
-        json_object_get(companions->paths, buf_text(&path)) != NULL)
+        json_object_get(companions->paths, buf_text(&path)) != NULL) {
         add_task(batch, &backup, MODEL_BACKUP_RUN);
+    }
     return batch->count < TASKS_MAX;
 }
 
@@ -271,10 +266,11 @@ static void add_companions(struct batch *batch)
                 (void)json_object_update(companions.paths, paths);
         }
     if (json_object_size(companions.paths) > 1 && model_key_parse(batch_claim(batch), &key))
-        core_each_object(
-            agent->core,
-            model_key_prefix(&model_kind_persistentvolumeclaim, key.namespace_name, prefix),
-            add_companion, &companions);
+        CORE_OBJECTS_FOREACH (
+            pvc, agent->core,
+            model_key_prefix(&model_kind_persistentvolumeclaim, key.namespace_name, prefix))
+            if (!add_companion(&companions, pvc))
+                break;
     json_decref(companions.paths);
     buf_fini(&companions.path);
 }

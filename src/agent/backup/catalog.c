@@ -34,13 +34,24 @@ static int enter_and_list(struct target *target, const char *path, struct error 
 
 /* ---- Listing */
 
-/* Fails if a restore would pass over a damaged snapshot that may be the one it asks for. */
-static int check_selection(const struct target *target, const json_t *request, size_t selected,
-                           struct error *error)
+static const char *requested_subject(const struct operation *operation)
 {
+    return operation->request->existing ? operation->subject : operation->request->subject;
+}
+
+static wall_ms_t requested_until(const struct kube_backup_request *request)
+{
+    return request->has_until ? (wall_ms_t)request->until : INT64_MAX;
+}
+
+/* Fails if a restore would pass over a damaged snapshot that may be the one it asks for. */
+static int check_selection(const struct target *target, const struct operation *operation,
+                           size_t selected, struct error *error)
+{
+    const struct kube_backup_request *request = operation->request;
     const struct repository_snapshots *snapshots = &target->snapshots;
-    wall_ms_t run_wall_ms = (wall_ms_t)field_number(request, "until", INT64_MAX);
-    if (field_text(request, "subject")[0] == '\0' ||
+    wall_ms_t run_wall_ms = requested_until(request);
+    if (requested_subject(operation)[0] == '\0' ||
         (selected < snapshots->count && target->marks.items[selected].run_wall_ms == run_wall_ms))
         return 0;
     for (size_t i = 0; i < snapshots->damaged_count; i++)
@@ -49,7 +60,7 @@ static int check_selection(const struct target *target, const json_t *request, s
             return error_set(error, ERROR_CORRUPT,
                              "snapshot %.8s of %s is damaged and may be the latest; restore that "
                              "PVC first, with --snapshot and an ID from `shoal backup list`",
-                             snapshots->damaged[i].id, field_text(request, "claim"));
+                             snapshots->damaged[i].id, request->claim);
     return 0;
 }
 
@@ -57,20 +68,18 @@ static int check_selection(const struct target *target, const json_t *request, s
 static int list_repository(struct operation *operation, struct target *target,
                            const struct model_key *claim, const char *cluster, struct error *error)
 {
-    const json_t *request = operation->request;
+    const struct kube_backup_request *request = operation->request;
     buf_auto_t path = BUF_INIT;
     target_volume_path(claim, cluster, &path);
     int result = enter_and_list(target, buf_text(&path), error);
     if (result < 0)
         return error->code == ERROR_NOT_FOUND ? 0 : -1;
-    size_t selected =
-        model_backup_newest(target->marks, strtoull(field_text(request, "subject"), NULL, 16),
-                            (wall_ms_t)field_number(request, "until", INT64_MAX));
-    if (check_selection(target, request, selected, error) < 0)
+    size_t selected = model_backup_newest(
+        target->marks, strtoull(requested_subject(operation), NULL, 16), requested_until(request));
+    if (check_selection(target, operation, selected, error) < 0)
         return -1;
     for (size_t i = 0; i < target->marks.count; i++) {
-        if (!target_has_tag(&target->snapshots.items[i], "pvc",
-                            strchr(field_text(request, "claim"), '/') + 1))
+        if (!target_has_tag(&target->snapshots.items[i], "pvc", strchr(request->claim, '/') + 1))
             continue;
         json_t *json = describe(target, i);
         (void)json_object_set_new(json, "selected", json_boolean(i == selected));
@@ -81,11 +90,11 @@ static int list_repository(struct operation *operation, struct target *target,
 
 static int list_volume(struct operation *operation, struct target *target, struct error *error)
 {
-    const char *cluster = field_text(operation->request, "cluster");
+    const char *cluster = operation->request->cluster;
     struct storage_names clusters = {.count = 0};
     struct model_key claim;
     buf_auto_t path = BUF_INIT;
-    if (!model_key_parse(field_text(operation->request, "claim"), &claim))
+    if (!model_key_parse(operation->request->claim, &claim))
         return error_set(error, ERROR_INVALID, "the name of the PVC is invalid");
     if (cluster[0] != '\0')
         return list_repository(operation, target, &claim, cluster, error);
@@ -99,7 +108,7 @@ static int list_volume(struct operation *operation, struct target *target, struc
 
 static int list(struct operation *operation, struct target *target, struct error *error)
 {
-    if (json_object_get(operation->request, "claim") != NULL)
+    if (operation->request->has_claim)
         return list_volume(operation, target, error);
     if (enter_and_list(target, TARGET_CLUSTER_PATH, error) < 0)
         return -1;
@@ -112,13 +121,13 @@ static int list(struct operation *operation, struct target *target, struct error
 /* With "existing", selects the newest backup of the PVC that now has the name. */
 static int prepare_list(struct operation *operation, struct error *error)
 {
-    struct store_object pvc;
-    if (!field_true(operation->request, "existing"))
+    if (!operation->request->existing)
         return 0;
-    if (!core_object(operation->agent->core, field_text(operation->request, "claim"), &pvc))
+    const struct store_object *pvc = core_get(operation->agent->core, operation->request->claim);
+    if (pvc == NULL)
         return error_set(error, ERROR_NOT_FOUND, "the PVC does not exist");
-    (void)json_object_set_new(operation->request, "subject",
-                              json_sprintf("%016" PRIx64, core_backup_subject(&pvc)));
+    (void)snprintf(operation->subject, sizeof(operation->subject), "%016" PRIx64,
+                   core_backup_subject(pvc));
     return 0;
 }
 
@@ -163,7 +172,7 @@ static size_t find_named(const struct target *target, const char *id)
 
 static int read_objects(struct operation *operation, struct target *target, struct error *error)
 {
-    const char *id = field_text(operation->request, "backup");
+    const char *id = operation->request->backup;
     bool is_latest = strcmp(id, "latest") == 0;
     if (enter_and_list(target, TARGET_CLUSTER_PATH, error) < 0)
         return -1;
@@ -172,9 +181,9 @@ static int read_objects(struct operation *operation, struct target *target, stru
                          "snapshot %.8s is damaged and may be the latest; choose a backup from "
                          "`shoal backup list`",
                          target->snapshots.damaged[0].id);
-    size_t index = is_latest ? find_latest(target, operation->agent->cluster_id,
-                                           field_text(operation->request, "cluster"))
-                             : find_named(target, id);
+    size_t index =
+        is_latest ? find_latest(target, operation->agent->cluster_id, operation->request->cluster)
+                  : find_named(target, id);
     if (index == target->marks.count)
         return error_set(error, ERROR_NOT_FOUND,
                          "there is no backup '%.64s'; see `shoal backup list`", id);

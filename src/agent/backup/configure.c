@@ -2,7 +2,7 @@
 
 #include "agent_internal.h"
 #include "base/bytes.h"
-#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
 #include "operations.h"
 #include "state/submit.h"
 
@@ -14,7 +14,7 @@ static int prepare(struct operation *operation, struct error *error)
     static const char *const names[] = {"url",         "region",   "ca",          "schedule",
                                         "keep",        "password", "accessKeyId", "secretAccessKey",
                                         "sessionToken"};
-    const json_t *changes = json_object_get(operation->request, "settings");
+    json_auto_t *changes = slice_parse(operation->request->settings);
     struct model_backup_plan plan;
     struct error ignored = ERROR_INIT;
     json_t *settings = backup_settings_read(operation->agent, &ignored);
@@ -37,7 +37,7 @@ static int enter(const struct operation *operation, struct target *target, struc
         return 0;
     if (error->code != ERROR_NOT_FOUND)
         return -1;
-    if (target->is_on_local_disk && !field_true(operation->request, "force"))
+    if (target->is_on_local_disk && !operation->request->force)
         return error_set(error, ERROR_INVALID,
                          "%s is on a disk of node %s; mount other storage there on every node, or "
                          "use --force",

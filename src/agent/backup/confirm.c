@@ -31,16 +31,15 @@ static void advance(void *owner, void *argument)
     struct inquiry *inquiry = argument;
     struct backups *backups = agent->backups;
     const char *claim = inquiry->backup->record.claim;
-    struct store_object pvc;
     if (backups->reads_binding || (backups->inquiry != NULL && backups->inquiry != inquiry))
         return;
     if (inquiry->has_asked) {
         const struct model_binding *binding = &backups->binding;
+        const struct store_object *pvc = core_get(agent->core, claim);
         inquiry->is_answered = true;
         inquiry->is_confirmed = binding->node == agent->identity.id &&
-                                binding->epoch == inquiry->backup->epoch &&
-                                core_object(agent->core, claim, &pvc) &&
-                                memcmp(binding->claim_uid, pvc.uid, sizeof(pvc.uid)) == 0;
+                                binding->epoch == inquiry->backup->epoch && pvc != NULL &&
+                                memcmp(binding->claim_uid, pvc->uid, sizeof(pvc->uid)) == 0;
         return;
     }
     const struct volume_request read = {.verb = VOLUME_READ, .is_check = true};

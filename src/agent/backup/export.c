@@ -13,7 +13,6 @@
 #include "cluster/labels.h"
 #include "images/loaded_images.h"
 #include "jobs.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup_entry.h"
 #include "model/object/owner.h"
@@ -46,15 +45,7 @@ static void append_json(struct buf *lines, const json_t *json, size_t omitted_by
 
 static bool retains(const struct agent *agent, const char *volume)
 {
-    struct model_key key;
-    struct store_object object;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", volume) ||
-        !core_object(agent->core, model_key_format(&key, text), &object))
-        return true;
-    json_auto_t *json = model_body_parse(object.body);
-    bool deletes = strcmp(field_text(json, "spec.persistentVolumeReclaimPolicy"), "Delete") == 0;
-    return !deletes;
+    return !model_pv_deletes_data(KUBE_OF(persistent_volume, pvc_find_volume(agent, volume)));
 }
 
 /* Returns the name of the existing volume that the PVC has reserved, or NULL. */
@@ -62,11 +53,10 @@ static const char *find_reserved(const struct agent *agent, const struct store_o
                                  char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], own[MODEL_NAME_CHARS_MAX + 1];
-    struct store_object reservation;
     model_binding_volume_name(pvc->uid, own);
-    const bool has_reserved = model_reservation_key(pvc->key, pvc->uid, key) &&
-                              core_object(agent->core, key, &reservation) &&
-                              model_binding_read_volume(reservation.body, ret_name);
+    const bool has_reserved =
+        model_reservation_key(pvc->key, pvc->uid, key) &&
+        model_binding_read_volume(KUBE_OF(volume_binding, core_get(agent->core, key)), ret_name);
     return has_reserved && strcmp(ret_name, own) != 0 ? ret_name : NULL;
 }
 
@@ -179,17 +169,8 @@ static void add_receiver(struct slice *slice, const struct store_object *receive
               open_secret(slice, receiver, line));
 }
 
-static bool add_node(void *context, const struct core_member *member)
+static bool add_stored(struct slice *slice, const struct store_object *object)
 {
-    if (member->listed && member->status != CORE_MEMBER_LEFT)
-        add_entry(context, json_object(), MODEL_ENTRY_NODE, member->record->name,
-                  labels_describe(member->record));
-    return true;
-}
-
-static bool visit(void *context, const struct store_object *object)
-{
-    struct slice *slice = context;
     const struct model_kind_info *kind = model_key_kind(object->key);
     struct loaded_image image;
     if (kind != NULL && kind->writable)
@@ -224,9 +205,13 @@ static void read_slice(void *owner, void *argument)
     memcpy(after, slice->after, sizeof(after));
     slice->has_more = false;
     slice->visited_count = 0;
-    core_each_object_after(agent->core, "", after, visit, slice);
-    if (!slice->has_more)
-        core_each_member(agent->core, add_node, slice);
+    CORE_OBJECTS_FOREACH (object, agent->core, "", .after = after)
+        if (!add_stored(slice, object))
+            return;
+    CORE_MEMBERS_FOREACH (member, agent->core)
+        if (member->listed && member->status != CORE_MEMBER_LEFT)
+            add_entry(slice, json_object(), MODEL_ENTRY_NODE, member->record->name,
+                      labels_describe(member->record));
 }
 
 static void wipe(struct buf *buf)

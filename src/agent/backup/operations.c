@@ -7,6 +7,7 @@
 #include "base/memory_auto.h"
 #include "export.h"
 #include "jobs.h"
+#include "model/encoding/json_slice.h"
 #include "model/validation/canonical.h"
 
 /* Each operation has a thread, and needs 32 MiB to derive a key. */
@@ -22,7 +23,8 @@ static void free_operation(struct operation *operation)
     if (operation->output.data != NULL)
         explicit_bzero(operation->output.data, operation->output.size_bytes);
     buf_fini(&operation->output);
-    json_decref(operation->request);
+    kube_free(operation->request);
+    json_decref(operation->volume.about);
     json_decref(operation->settings);
     LIST_REMOVE(operation, link);
     operation->agent->backups->operations_count--;
@@ -95,10 +97,10 @@ static void on_heartbeat(uv_timer_t *timer)
 
 static int choose_settings(struct operation *operation, struct error *error)
 {
-    json_t *given = json_object_get(operation->request, "storage");
+    const struct bytes given = operation->request->storage;
     if (operation->settings == NULL)
-        operation->settings =
-            given != NULL ? json_incref(given) : backup_settings_read(operation->agent, error);
+        operation->settings = given.size_bytes > 0 ? slice_parse(given)
+                                                   : backup_settings_read(operation->agent, error);
     return operation->settings != NULL ? 0 : -1;
 }
 
@@ -137,7 +139,7 @@ int operation_open(void *context, const char *name, const json_t *request,
     struct operation *operation = MEM_NEW(struct operation);
     operation->agent = agent;
     operation->type = type;
-    operation->request = json_deep_copy(request);
+    operation->request = kube_decode_tree(&kube_backup_request_layout, request);
     buf_init(&operation->output, EXPORT_BYTES_MAX + BUF_LIMIT_BYTES_DEFAULT);
     LIST_INSERT_HEAD(&agent->backups->operations, operation, link);
     agent->backups->operations_count++;

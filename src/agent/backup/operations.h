@@ -18,6 +18,7 @@
 #include <sys/queue.h>
 
 #include "api/host/backup.h"
+#include "model/kube/shoal.h"
 #include "target.h"
 
 /* For `struct api_host_backup`. `context` is the agent. */
@@ -36,7 +37,15 @@ struct operation {
     LIST_ENTRY(operation) link;
     struct agent *agent;
     const struct operation_type *type;
-    json_t *request; /* A copy, to which `prepare` may add. */
+    const struct kube_backup_request *request;
+    /* What `prepare` adds to the request of list, image and volume respectively. */
+    char subject[17];
+    const char *result;
+    struct {
+        char name[MODEL_NAME_CHARS_MAX + 1];
+        json_t *about;
+        uint64_t dedicated_bytes, replaced_id;
+    } volume;
     json_t *settings;
     atomic_bool cancelled;
     struct error error;

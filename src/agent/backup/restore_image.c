@@ -7,7 +7,6 @@
 #include "image/digest.h"
 #include "image/source.h"
 #include "images/loaded_images.h"
-#include "model/encoding/json_field.h"
 #include "operations.h"
 
 struct source {
@@ -55,15 +54,15 @@ static int read_manifest(void *context, const struct image_reference *reference,
                                 digest_hex(reference->digest), text, error);
 }
 
-/* Sets the request's "result". An image that the cluster knows is restored again if this node lacks
+/* Sets `result`. An image that the cluster knows is restored again if this node lacks
  * it, because all of its copies may be lost. */
 static int prepare(struct operation *operation, struct error *error)
 {
-    const char *digest = field_text(operation->request, "digest"), *result = "restored";
+    const char *digest = operation->request->digest, *result = "restored";
     struct image_reference reference;
     struct loaded_image loaded;
     struct image_known known;
-    if (image_reference_parse(field_text(operation->request, "image"), &reference, error) < 0)
+    if (image_reference_parse(operation->request->image, &reference, error) < 0)
         return -1;
     if (!image_digest_is_valid(digest))
         return error_set(error, ERROR_INVALID, "the image's digest is invalid");
@@ -72,25 +71,24 @@ static int prepare(struct operation *operation, struct error *error)
         result = "skipped: it exists and differs; `shoal image rm` removes it";
     else if (exists && image_store_has(operation->agent->image_store, &reference, &known))
         result = "unchanged";
-    (void)json_object_set_new(operation->request, "result", json_string(result));
+    operation->result = result;
     return 0;
 }
 
 static bool is_needed(const struct operation *operation)
 {
-    return strcmp(field_text(operation->request, "result"), "restored") == 0;
+    return strcmp(operation->result, "restored") == 0;
 }
 
 static int pull(struct operation *operation, struct source *source, struct error *error)
 {
-    const struct image_load_options options = {.name = field_text(operation->request, "image")};
+    const struct image_load_options options = {.name = operation->request->image};
     const struct image_source from = {
         .context = source, .manifest = read_manifest, .blob = read_blob};
     struct image_progress progress = {.cancelled = false};
     char reference[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    (void)snprintf(reference, sizeof(reference), "%s@%s", options.name,
-                   field_text(operation->request, "digest"));
+    (void)snprintf(reference, sizeof(reference), "%s@%s", options.name, operation->request->digest);
     return image_store_pull(operation->agent->image_store, reference, &from, &options, &progress,
                             digest, error);
 }
@@ -98,16 +96,14 @@ static int pull(struct operation *operation, struct source *source, struct error
 static int run(struct operation *operation, struct target *target, struct error *error)
 {
     struct source source = {.target = target, .lock = PTHREAD_MUTEX_INITIALIZER};
-    operation_print(operation,
-                    json_pack("{s:s}", "result", field_text(operation->request, "result")));
+    operation_print(operation, json_pack("{s:s}", "result", operation->result));
     if (!is_needed(operation))
         return 0;
     if (target_enter(target, TARGET_CLUSTER_PATH, false, error) < 0 ||
         target_list(target, error) < 0)
         return -1;
     for (size_t i = 0; i < target->snapshots.count; i++)
-        if (target_has_tag(&target->snapshots.items[i], "image",
-                           field_text(operation->request, "digest")))
+        if (target_has_tag(&target->snapshots.items[i], "image", operation->request->digest))
             source.snapshot_id = target->snapshots.items[i].id;
     if (source.snapshot_id == NULL)
         return error_set(error, ERROR_NOT_FOUND,
@@ -131,7 +127,7 @@ static void finish(struct operation *operation)
         operation_end(operation);
         return;
     }
-    image_strings_add(&names, field_text(operation->request, "image"));
+    image_strings_add(&names, operation->request->image);
     loaded_announce(agent, &names, on_announced, operation);
     agent_due(agent, WORK_WAITING_PODS);
 }

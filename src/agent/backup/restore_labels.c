@@ -4,8 +4,8 @@
 
 #include "agent_internal.h"
 #include "cluster/labels.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/kube/shoal.h"
 #include "model/object/backup_entry.h"
 #include "model/validation/node.h"
 #include "state/submit.h"
@@ -42,12 +42,12 @@ static void on_labels_deleted(void *user, enum error_code code, const char *mess
 void restore_labels(struct agent *agent)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     (void)snprintf(key, sizeof(key), MODEL_BACKUP_NODE_PREFIX "%s", agent->name);
-    if (!core_object(agent->core, key, &object))
+    const struct store_object *object = core_get(agent->core, key);
+    if (object == NULL)
         return;
-    json_auto_t *saved = model_body_parse(object.body);
-    if (field_number(saved, "time", 0) > (int64_t)agent_now().wall_ms - LABELS_AGE_MS_MAX)
+    json_auto_t *saved = model_body_parse(object->body);
+    if (KUBE_OF(restored_node, object)->time > (int64_t)agent_now().wall_ms - LABELS_AGE_MS_MAX)
         take_labels(agent, saved);
     host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = key}, on_labels_deleted,
                 NULL);

@@ -12,42 +12,34 @@
 #include "volumes/pvc_storage.h"
 #include "volumes/volume_reservation.h"
 
-static bool adopts(const struct store_object *pvc)
-{
-    struct model_claim claim = {.adopts = false};
-    bool result = model_claim_decode(pvc->body, &claim) && claim.adopts;
-    model_claim_fini(&claim);
-    return result;
-}
-
-/* Adds the name and the manifest of the new volume to the request. */
+/* Adds the name and the manifest of the new volume to the operation. */
 static int prepare(struct operation *operation, struct error *error)
 {
     struct agent *agent = operation->agent;
-    const char *key = field_text(operation->request, "claim");
-    char volume[MODEL_NAME_CHARS_MAX + 1];
+    const char *key = operation->request->claim;
+    char *volume = operation->volume.name;
     struct bound_pvc bound;
-    struct store_object pvc;
+    struct model_claim claim;
+    const struct store_object *pvc = core_get(agent->core, key);
     if (pvc_find(agent, key, &bound))
         return error_set(error, ERROR_EXISTS, "the PVC already has a volume");
-    if (!core_object(agent->core, key, &pvc) || !adopts(&pvc))
+    if (pvc == NULL || !model_claim_decode(KUBE_OF(persistent_volume_claim, pvc), &claim) ||
+        !claim.adopts)
         return error_set(error, ERROR_NOT_FOUND,
                          "node %s knows no such PVC that waits for a volume; try again",
                          agent->name);
-    model_binding_volume_name(pvc.uid, volume);
-    if (pvc_check_owner(agent, key, pvc.uid, volume, error) < 0)
+    model_binding_volume_name(pvc->uid, volume);
+    if (pvc_check_owner(agent, key, pvc->uid, volume, error) < 0)
         return -1;
     if (!volumes_begin_copy(agent))
         return error_set(error, ERROR_UNAVAILABLE, "node %s is copying another volume",
                          agent->name);
-    json_t *about = pvc_first_manifest(&pvc);
-    (void)json_object_set_new(about, "snapshot",
-                              json_string(field_text(operation->request, "snapshot")));
+    json_t *about = pvc_first_manifest(pvc);
+    (void)json_object_set_new(about, "snapshot", json_string(operation->request->snapshot));
     const struct volume_sizing sizing = pvc_sizing(agent, key);
-    (void)json_object_update_new(operation->request,
-                                 json_pack("{s:s, s:o, s:I, s:I}", "volume", volume, "about", about,
-                                           "dedicatedBytes", (json_int_t)sizing.dedicated_bytes,
-                                           "replacedId", (json_int_t)sizing.replaced_id));
+    operation->volume.about = about;
+    operation->volume.dedicated_bytes = sizing.dedicated_bytes;
+    operation->volume.replaced_id = sizing.replaced_id;
     return 0;
 }
 
@@ -66,19 +58,17 @@ static int create_volume(const struct operation *operation, const struct target 
                          struct error *error)
 {
     const char *data_dir = operation->agent->options->data_dir;
-    const char *volume = field_text(operation->request, "volume");
-    const struct volume_sizing sizing = {
-        (uint64_t)field_number(operation->request, "dedicatedBytes", 0),
-        (uint64_t)field_number(operation->request, "replacedId", 0),
-        jobs_closing(operation->agent->jobs)};
+    const char *volume = operation->volume.name;
+    const struct volume_sizing sizing = {operation->volume.dedicated_bytes,
+                                         operation->volume.replaced_id,
+                                         jobs_closing(operation->agent->jobs)};
     struct volume_staging staging;
     size_t size_bytes = 0;
-    MEM_AUTO char *about = model_dump_generated(field_at(operation->request, "about"), &size_bytes);
-    bool created =
-        volume_receive(data_dir, volume, sizing, &staging, error) == 0 &&
-        extract(target, field_text(operation->request, "snapshot"), &staging, error) == 0 &&
-        volume_accept(data_dir, volume, (struct bytes){(const uint8_t *)about, size_bytes},
-                      error) == 0;
+    MEM_AUTO char *about = model_dump_generated(operation->volume.about, &size_bytes);
+    bool created = volume_receive(data_dir, volume, sizing, &staging, error) == 0 &&
+                   extract(target, operation->request->snapshot, &staging, error) == 0 &&
+                   volume_accept(data_dir, volume,
+                                 (struct bytes){(const uint8_t *)about, size_bytes}, error) == 0;
     volume_staging_close(&staging);
     volume_forget_received(data_dir);
     return created ? 0 : -1;
@@ -91,21 +81,23 @@ static bool is_restored(const struct operation *operation, const char *volume)
     uint8_t data[VOLUME_ABOUT_BYTES_MAX];
     json_auto_t *about =
         model_body_parse(volume_about(operation->agent->options->data_dir, volume, data));
-    return json_equal(field_at(about, "snapshot"), field_at(operation->request, "snapshot"));
+    const char *snapshot = json_string_value(field_at(about, "snapshot"));
+    return snapshot != NULL && operation->request->has_snapshot &&
+           strcmp(snapshot, operation->request->snapshot) == 0;
 }
 
 static int run(struct operation *operation, struct target *target, struct error *error)
 {
-    const char *volume = field_text(operation->request, "volume");
+    const char *volume = operation->volume.name;
     struct model_key source;
     buf_auto_t path = BUF_INIT;
     operation_print(operation, json_pack("{s:s}", "volume", volume));
-    if (!model_key_parse(field_text(operation->request, "source"), &source))
+    if (!model_key_parse(operation->request->source, &source))
         return error_set(error, ERROR_INVALID, "the name of the original PVC is invalid");
     bool exists = volume_find(operation->agent->options->data_dir, volume, &path) &&
                   is_restored(operation, volume);
     buf_clear(&path);
-    target_volume_path(&source, field_text(operation->request, "cluster"), &path);
+    target_volume_path(&source, operation->request->cluster, &path);
     bool restored = exists || (target_enter(target, buf_text(&path), false, error) == 0 &&
                                create_volume(operation, target, error) == 0);
     return restored ? 0 : -1;

@@ -27,12 +27,12 @@ static const char *const secrets[] = {"password", "accessKeyId", "secretAccessKe
 
 json_t *backup_settings_read(struct agent *agent, struct error *error)
 {
-    struct store_object object;
-    if (!core_object(agent->core, MODEL_BACKUP_SETTINGS_KEY, &object)) {
+    const struct store_object *object = core_get(agent->core, MODEL_BACKUP_SETTINGS_KEY);
+    if (object == NULL) {
         (void)error_set(error, ERROR_NOT_FOUND, MODEL_BACKUP_NOT_CONFIGURED);
         return NULL;
     }
-    json_t *settings = model_body_parse(object.body);
+    json_t *settings = model_body_parse(object->body);
     if (vault_open(&agent->api_host, MODEL_BACKUP_SETTINGS_KEY, settings, error) < 0) {
         (void)error_set(error, ERROR_DENIED,
                         "cannot decrypt the settings; run `shoal backup configure` with the "

@@ -13,7 +13,7 @@
 #include "builds_internal.h"
 #include "dirtree/dirtree.h"
 #include "images/loaded_images.h"
-#include "model/encoding/json_field.h"
+#include "model/kube/kubernetes.h"
 #include "os/space.h"
 #include "runtime/runtime.h"
 
@@ -26,10 +26,13 @@
 static void format_name(struct agent *agent, const char *namespace_name, char name[static NAME_MAX])
 {
     json_auto_t *owner = NULL;
+    const bool exists =
+        namespace_name != NULL && loaded_namespace_exists(agent, namespace_name, &owner);
+    KUBE_LOCAL_TREE(owner_reference, reference, owner);
     if (namespace_name == NULL)
         (void)snprintf(name, NAME_MAX, CLUSTER_NAME);
-    else if (loaded_namespace_exists(agent, namespace_name, &owner))
-        (void)snprintf(name, NAME_MAX, "%s.%s", namespace_name, field_text(owner, "uid"));
+    else if (exists)
+        (void)snprintf(name, NAME_MAX, "%s.%s", namespace_name, reference->uid);
     else
         (void)snprintf(name, NAME_MAX, "%s", namespace_name);
 }

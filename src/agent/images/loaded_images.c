@@ -17,7 +17,7 @@
 #include "image/namespace.h"
 #include "images_internal.h"
 #include "jobs.h"
-#include "model/encoding/json_field.h"
+#include "model/kube/shoal.h"
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
@@ -52,27 +52,23 @@ bool loaded_parse(const struct store_object *object, struct loaded_image *ret_im
 {
     if (strncmp(object->key, KEY_PREFIX, strlen(KEY_PREFIX)) != 0)
         return false;
-    json_auto_t *root =
-        json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
-    const char *name = json_string_value(json_object_get(root, "image"));
-    const char *digest = json_string_value(json_object_get(root, "manifest"));
-    const char *node = json_string_value(json_object_get(root, "node"));
-    const char *architecture = json_string_value(json_object_get(root, "architecture"));
-    bool valid = name != NULL && strlen(name) < sizeof(ret_image->name) && digest != NULL &&
+    const struct kube_loaded_image *stored = KUBE_OF(loaded_image, object);
+    const char *name = stored->image, *digest = stored->manifest;
+    bool valid = stored->has_image && strlen(name) < sizeof(ret_image->name) &&
                  image_digest_is_valid(digest);
     if (valid) {
         *ret_image = (struct loaded_image){
-            .node = node != NULL ? strtoull(node, NULL, 16) : 0,
-            .size_bytes = (uint64_t)json_integer_value(json_object_get(root, "sizeBytes")),
+            .node = strtoull(stored->node, NULL, 16),
+            .size_bytes = (uint64_t)stored->size_bytes,
             .created_wall_ms = object->created_wall_ms,
-            .has_owner = field_at(root, "metadata.ownerReferences") != NULL,
+            .has_owner = stored->metadata->owner_references.count > 0,
             .is_tag = string_has_prefix(name, IMAGE_NAMESPACE_PREFIX) &&
                       strchr(name + strlen(IMAGE_NAMESPACE_PREFIX), '/') != NULL,
         };
         memcpy(ret_image->name, name, strlen(name) + 1);
         memcpy(ret_image->digest, digest, strlen(digest) + 1);
         (void)snprintf(ret_image->architecture, sizeof(ret_image->architecture), "%s",
-                       architecture != NULL ? architecture : "");
+                       stored->architecture);
     }
     return valid;
 }
@@ -80,7 +76,6 @@ bool loaded_parse(const struct store_object *object, struct loaded_image *ret_im
 bool loaded_find(struct agent *agent, const struct image_reference *reference,
                  struct loaded_image *ret_image)
 {
-    struct store_object object;
     char name[IMAGE_REFERENCE_BYTES_MAX];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (reference->name[0] == '\0')
@@ -90,24 +85,10 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
     if (tagged.tag[0] == '\0')
         (void)snprintf(tagged.tag, sizeof(tagged.tag), "latest");
     format_key(image_reference_format(&tagged, name), key);
-    return core_object(agent->core, key, &object) && loaded_parse(&object, ret_image) &&
+    const struct store_object *object = core_get(agent->core, key);
+    return object != NULL && loaded_parse(object, ret_image) &&
            strcmp(ret_image->name, name) == 0 &&
            (reference->digest[0] == '\0' || strcmp(reference->digest, ret_image->digest) == 0);
-}
-
-struct visitor {
-    void (*visit)(void *context, const struct loaded_image *image);
-    void *context;
-};
-
-static bool visit_object(void *context, const struct store_object *object)
-{
-    const struct visitor *visitor = context;
-    struct loaded_image image;
-    if (strchr(object->key + strlen(KEY_PREFIX), '.') != NULL && loaded_parse(object, &image) &&
-        string_has_prefix(image.name, IMAGE_NAMESPACE_PREFIX))
-        visitor->visit(visitor->context, &image);
-    return true;
 }
 
 void loaded_each_in(struct agent *agent, const char *namespace_name,
@@ -116,7 +97,11 @@ void loaded_each_in(struct agent *agent, const char *namespace_name,
     char prefix[MODEL_KEY_TEXT_BYTES_MAX] = KEY_PREFIX;
     if (namespace_name != NULL)
         (void)snprintf(prefix, sizeof(prefix), KEY_PREFIX "%s.", namespace_name);
-    core_each_object(agent->core, prefix, visit_object, &(struct visitor){visit, context});
+    struct loaded_image image;
+    CORE_OBJECTS_FOREACH (object, agent->core, prefix)
+        if (strchr(object->key + strlen(KEY_PREFIX), '.') != NULL && loaded_parse(object, &image) &&
+            string_has_prefix(image.name, IMAGE_NAMESPACE_PREFIX))
+            visit(context, &image);
 }
 
 bool loaded_namespace_exists(struct agent *agent, const char *namespace_name, json_t **ret_owner)
@@ -319,35 +304,36 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
 void loaded_adopt(struct agent *agent, const char *name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     format_key(name, key);
-    if (!core_object(agent->core, key, &object))
+    const struct store_object *object = core_get(agent->core, key);
+    if (object == NULL)
         return;
-    json_auto_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_auto_t *json =
+        json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
     (void)json_object_set_new(json, "metadata", metadata_of(agent, name, key));
     char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
-    if (text != NULL && field_at(json, "metadata.ownerReferences") != NULL)
+    KUBE_LOCAL_TREE(partial_object, adopted, json);
+    if (text != NULL && adopted->metadata->owner_references.count > 0)
         host_submit(agent,
                     &(struct core_request){.verb = CORE_APPLY,
                                            .key = key,
                                            .body = bytes_of_string(text),
-                                           .precondition_hlc = object.version.hlc},
+                                           .precondition_hlc = object->version.hlc},
                     NULL, NULL); /* If it fails, the next pass tries again. */
     free(text);
 }
 
 /* ---- Keeping replicas */
 
-static bool keep(void *context, const struct store_object *object)
+static void keep(struct agent *agent, const struct store_object *object)
 {
-    struct agent *agent = context;
     struct loaded_image image;
     struct image_reference reference;
     struct image_known known;
     struct error ignored = ERROR_INIT;
     if (!loaded_parse(object, &image) || image.is_tag ||
         image_reference_parse(image.digest, &reference, &ignored) < 0)
-        return true;
+        return;
     struct ranking replicas = {.digest = image.digest,
                                .count_max = LOADED_REPLICAS_MAX,
                                .architecture = image.architecture};
@@ -356,13 +342,13 @@ static bool keep(void *context, const struct store_object *object)
     if (ranking_has(&replicas, self) &&
         (!image_store_has(agent->image_store, &reference, &known) || known.is_prefetched))
         pulls_keep(agent, &image);
-    return true;
 }
 
 void loaded_reconcile(struct agent *agent)
 {
     pulls_keep_begin(agent);
-    core_each_object(agent->core, KEY_PREFIX, keep, agent);
+    CORE_OBJECTS_FOREACH (object, agent->core, KEY_PREFIX)
+        keep(agent, object);
     pulls_keep_end(agent);
 }
 

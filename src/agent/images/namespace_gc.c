@@ -56,26 +56,14 @@ static bool check_text(struct search *search, struct bytes text)
     return !search->found;
 }
 
-static bool check_pod(void *context, const struct wire_assignment *pod)
+static void check_object(struct search *search, const struct store_object *object)
 {
-    const struct search *search = context;
-    for (size_t i = 0; i < pod->containers_count; i++)
-        (void)check_text(context, pod->containers[i].image_id);
-    return !search->found;
-}
-
-static bool check_object(void *context, const struct store_object *object)
-{
-    struct search *search = context;
     if (check_text(search, object->body))
-        core_each_assignment_of(search->agent->core, object->uid, check_pod, search);
-    return !search->found;
-}
-
-/* `shoal rollback` can bring back a Job or a removed service, which only such a ConfigMap names. */
-static bool check_project_revision(void *context, const struct store_object *object)
-{
-    return strstr(object->key, "-revision-") == NULL || check_text(context, object->body);
+        STORE_ASSIGNMENTS_FOREACH (pod, core_store(search->agent->core),
+                                   .workload_uid = object->uid)
+            for (size_t i = 0; i < pod->containers_count; i++)
+                if (!check_text(search, pod->containers[i].image_id))
+                    return;
 }
 
 static bool has_tag(struct search *search, const char *namespace_name)
@@ -90,10 +78,19 @@ static bool is_used(struct search *search, const char *namespace_name)
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT && !search->found; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (info->namespaced && kind != MODEL_KIND_SECRET)
-            core_each_raw_object_after(
-                search->agent->core, model_key_prefix(info, namespace_name, prefix), "",
-                info->holds_data ? check_project_revision : check_object, search);
+        if (!info->namespaced || info->sealed)
+            continue;
+        CORE_OBJECTS_FOREACH (object, search->agent->core,
+                              model_key_prefix(info, namespace_name, prefix), .is_raw = true) {
+            /* `shoal rollback` can bring back a Job or a removed service, which only the ConfigMap
+             * of a revision names. */
+            if (!info->holds_data)
+                check_object(search, object);
+            else if (strstr(object->key, "-revision-") != NULL)
+                (void)check_text(search, object->body);
+            if (search->found)
+                break;
+        }
     }
     return search->found;
 }
@@ -146,13 +143,14 @@ static bool is_old(const struct loaded_image *image)
     return !image->is_tag && image->created_wall_ms + OBJECT_NEW_MS < agent_now().wall_ms;
 }
 
-static bool find_unreachable(void *context, const struct core_member *member)
+static bool has_unreachable(const struct core *core)
 {
-    bool *found = context;
-    *found = *found || (!member->self && member->status != CORE_MEMBER_ALIVE &&
-                        member->status != CORE_MEMBER_LEFT &&
-                        agent_now().boot_ms - member->since_boot_ms < RECOVERY_MS);
-    return !*found;
+    CORE_MEMBERS_FOREACH (member, core)
+        if (!member->self && member->status != CORE_MEMBER_ALIVE &&
+            member->status != CORE_MEMBER_LEFT &&
+            agent_now().boot_ms - member->since_boot_ms < RECOVERY_MS)
+            return true;
+    return false;
 }
 
 static void check_image(struct agent *agent, const char *name)
@@ -161,13 +159,11 @@ static void check_image(struct agent *agent, const char *name)
     struct image_reference reference;
     struct loaded_image loaded;
     struct error ignored = ERROR_INIT;
-    bool has_unreachable = false;
     if (!image_namespace_of(name, namespace_name) ||
         image_reference_parse(name, &reference, &ignored) < 0)
         return;
     if (loaded_find(agent, &reference, &loaded)) {
-        core_each_member(agent->core, find_unreachable, &has_unreachable);
-        if (is_old(&loaded) && !has_unreachable)
+        if (is_old(&loaded) && !has_unreachable(agent->core))
             namespace_gc_release(agent, namespace_name, loaded.digest, "");
     } else if (is_lost(agent, name)) {
         struct image_strings names = {.items = NULL};

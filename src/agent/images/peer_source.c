@@ -8,6 +8,7 @@
 #include "agent_internal.h"
 #include "api/host/images.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "blob_proofs.h"
 #include "cluster/peer_request.h"
@@ -59,23 +60,6 @@ struct query {
     size_t holders_count;
 };
 
-struct holders {
-    const char *running;
-    struct ranking ranking;
-};
-
-static bool add_holder(void *context, const struct wire_assignment *assignment)
-{
-    struct holders *holders = context;
-    size_t size_bytes = strlen(holders->running);
-    for (size_t i = 0; i < assignment->containers_count; i++) {
-        const struct bytes id = assignment->containers[i].image_id;
-        if (id.size_bytes == size_bytes && memcmp(id.data, holders->running, size_bytes) == 0)
-            ranking_add(&holders->ranking, assignment->node);
-    }
-    return true;
-}
-
 static void add(struct query *query, uint64_t node, uint64_t self)
 {
     bool known = node == self || node == 0;
@@ -90,10 +74,7 @@ static void choose_peers_on_loop(void *owner, void *context)
     const struct agent *agent = owner;
     struct query *query = context;
     const struct loaded_image *loaded = query->options->loaded;
-    struct holders holders = {
-        .running = query->running,
-        .ranking = {.digest = query->digest, .count_max = HOLDERS_MAX},
-    };
+    struct ranking holders = {.digest = query->digest, .count_max = HOLDERS_MAX};
     /* For a manually loaded image, try more than the three replica nodes, because a former replica
      * may still have it. */
     struct ranking coordinators = {.digest = query->digest, .count_max = COORDINATORS_MAX};
@@ -105,9 +86,12 @@ static void choose_peers_on_loop(void *owner, void *context)
         return;
     uint64_t self = ranking_add_members(&coordinators, agent->core);
     if (query->running[0] != '\0')
-        core_each_assignment(agent->core, add_holder, &holders);
-    for (size_t i = 0; i < holders.ranking.count; i++)
-        add(query, holders.ranking.nodes[i], self);
+        STORE_ASSIGNMENTS_FOREACH (pod, core_store(agent->core))
+            for (size_t i = 0; i < pod->containers_count; i++)
+                if (bytes_equal_string(pod->containers[i].image_id, query->running))
+                    ranking_add(&holders, pod->node);
+    for (size_t i = 0; i < holders.count; i++)
+        add(query, holders.nodes[i], self);
     query->holders_count = query->count;
     for (size_t i = 0; i < coordinators.count; i++) {
         if (coordinators.nodes[i] == self && loaded == NULL)

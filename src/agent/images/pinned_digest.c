@@ -48,9 +48,8 @@ static bool is_prefetched(struct image_store *store, const struct image_referenc
     return image_store_has(store, reference, &known) && known.is_prefetched;
 }
 
-static bool visit_assignment(void *context, const struct wire_assignment *assignment)
+static void note_digest(struct search *search, const struct wire_assignment *assignment)
 {
-    struct search *search = context;
     struct image_reference image = {.name = ""};
     bool older = search->digest[0] == '\0' || assignment->created_wall_ms < search->created_wall_ms;
     if (assignment->template_hash != search->own->template_hash ||
@@ -58,28 +57,27 @@ static bool visit_assignment(void *context, const struct wire_assignment *assign
         memcmp(assignment->pod_uid, search->own->pod_uid, sizeof(assignment->pod_uid)) == 0 ||
         !running_image_digest(assignment, search->container, image.digest) ||
         (search->prefetched_in != NULL && !is_prefetched(search->prefetched_in, &image)))
-        return true;
+        return;
     memcpy(search->digest, image.digest, sizeof(image.digest));
     search->created_wall_ms = assignment->created_wall_ms;
-    return true;
 }
 
 static void search_history(const struct agent *agent, const struct search *search)
 {
     const struct wire_assignment *own = search->own;
     struct model_key workload, revision;
-    struct store_object object;
     struct model_owner owners[MODEL_OWNERS_MAX];
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text), "%.*s", (int)own->workload_key.size_bytes,
                    (const char *)own->workload_key.data);
     if (!model_key_parse(text, &workload) ||
-        !model_revision_key(&workload, own->template_hash, &revision) ||
-        !core_object(agent->core, model_key_format(&revision, text), &object) ||
-        model_owners_of(object.body, owners) == 0 ||
+        !model_revision_key(&workload, own->template_hash, &revision))
+        return;
+    const struct store_object *object = core_get(agent->core, model_key_format(&revision, text));
+    if (object == NULL || model_owners_of(object->body, owners) == 0 ||
         memcmp(owners[0].uid, own->slot.workload_uid, sizeof(owners[0].uid)) != 0)
         return;
-    json_auto_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     const struct bytes digest = model_revision_image(json, search->container);
     if (digest.size_bytes < IMAGE_DIGEST_BYTES_MAX) {
         memcpy(search->digest, digest.data, digest.size_bytes);
@@ -96,15 +94,18 @@ void pinned_image_digest(const struct agent *agent, const struct agent_pod *pod,
         return;
     const struct wire_assignment own = *found; /* Looking up a stale assignment overwrites it. */
     struct search search = {.own = &own, .container = container, .digest = ret_digest};
-    core_each_assignment_of(agent->core, search.own->slot.workload_uid, visit_assignment, &search);
+    STORE_ASSIGNMENTS_FOREACH (other, core_store(agent->core),
+                               .workload_uid = own.slot.workload_uid)
+        note_digest(&search, other);
     if (ret_digest[0] == '\0' && own.mutation == 0)
         search_history(agent, &search);
     /* The record of a failed node can outlast its pods by weeks. It must not pin the tag for that
      * long, so it counts only until a pod has used the image that was prefetched for it. */
     search.prefetched_in = agent->image_store;
     if (ret_digest[0] == '\0')
-        core_each_stale_assignment_of(agent->core, search.own->slot.workload_uid, visit_assignment,
-                                      &search);
+        STORE_ASSIGNMENTS_FOREACH (other, core_store(agent->core),
+                                   .workload_uid = own.slot.workload_uid, .is_stale = true)
+            note_digest(&search, other);
     if (!image_digest_is_valid(ret_digest))
         ret_digest[0] = '\0';
 }

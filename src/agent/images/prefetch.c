@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/backoff.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -106,8 +107,8 @@ static void run(void *context)
 
 static void back_off(struct prefetch_image *image)
 {
-    uint64_t pause_ms = (uint64_t)RETRY_FIRST_MS << min_u64(image->attempts_count++, 16);
-    image->retry_boot_ms = agent_now().boot_ms + min_u64(pause_ms, RETRY_MS_MAX);
+    image->retry_boot_ms =
+        agent_now().boot_ms + backoff_ms(++image->attempts_count, RETRY_FIRST_MS, RETRY_MS_MAX);
 }
 
 /* Delays the next attempt, in case the image is still missing. If it did not fit, estimates its

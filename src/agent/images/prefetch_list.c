@@ -22,8 +22,7 @@
 
 bool prefetch_image_has_workload(const struct agent *agent, const struct prefetch_image *image)
 {
-    struct store_object object;
-    return core_object(agent->core, image->workload_key, &object);
+    return core_get(agent->core, image->workload_key) != NULL;
 }
 
 void prefetch_image_request(struct agent *agent, const struct prefetch_image *image,

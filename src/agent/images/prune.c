@@ -91,14 +91,6 @@ static bool add_version(void *context, const struct store_object *object, bool l
     return true;
 }
 
-static bool add_object(void *context, const struct store_object *object)
-{
-    struct prune *prune = context;
-    add_body(&prune->wanted, object->body);
-    core_each_version(prune->agent->core, object->key, add_version, prune);
-    return true;
-}
-
 /* ---- In a job */
 
 static void run(void *context)
@@ -156,7 +148,10 @@ static void prune_all(struct prune *prune, uint64_t before_wall_s)
 {
     prune->before_wall_s = before_wall_s;
     /* Quarantined objects keep their images too. */
-    core_each_raw_object_after(prune->agent->core, "", "", add_object, prune);
+    CORE_OBJECTS_FOREACH (object, prune->agent->core, "", .is_raw = true) {
+        add_body(&prune->wanted, object->body);
+        core_each_version(prune->agent->core, object->key, add_version, prune);
+    }
     prefetch_add_wanted(prune->agent, &prune->wanted);
     pulls_add_sources(prune->agent, &prune->wanted);
     start(prune);

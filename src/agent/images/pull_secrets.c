@@ -7,7 +7,6 @@
 #include "base/base64.h"
 #include "base/pod_rules.h"
 #include "jobs.h"
-#include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "podspec/objects.h"
 
@@ -32,9 +31,9 @@ void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct 
     (void)snprintf(key, sizeof(key), "serviceaccounts/%s/%s", pod->namespace_name,
                    pod->fields.service_account_name);
     json_auto_t *account = configs_object(agent, key, &ignored);
-    const json_t *list = json_object_get(account, "imagePullSecrets");
-    for (size_t i = 0; i < json_array_size(list) && i < POD_PULL_SECRETS_MAX; i++)
-        append(pod->namespace_name, field_text(json_array_get(list, i), "name"), secrets);
+    KUBE_LOCAL_TREE(service_account, typed, account);
+    for (size_t i = 0; i < typed->image_pull_secrets.count && i < POD_PULL_SECRETS_MAX; i++)
+        append(pod->namespace_name, typed->image_pull_secrets.items[i]->name, secrets);
 }
 
 void pull_secrets_list_default(struct agent *agent, const char *namespace_name, struct buf *secrets)
@@ -49,7 +48,8 @@ void pull_secrets_list_default(struct agent *agent, const char *namespace_name, 
 static json_t *load_key(const json_t *secret, const char *key)
 {
     buf_auto_t text = BUF_INIT;
-    const char *encoded = json_string_value(json_object_get(json_object_get(secret, "data"), key));
+    KUBE_LOCAL_TREE(secret, opened, secret);
+    const char *encoded = model_pairs_get(&opened->data, key);
     if (encoded != NULL)
         base64_decode(encoded, &text);
     return text.size_bytes <= CONFIG_BYTES_MAX

@@ -7,6 +7,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/memory_auto.h"
@@ -277,13 +278,13 @@ static void note_shortage(const struct pull *pull)
 
 static void fail(struct pull *pull)
 {
-    uint64_t pause_ms = pull->request.loaded.digest[0] != '\0' ? PAUSE_PEERS_MS : PAUSE_FIRST_MS;
-    for (unsigned int i = 0; i < pull->failures_count && pause_ms < PAUSE_MAX_MS; i++)
-        pause_ms *= 2;
+    const uint64_t first_ms =
+        pull->request.loaded.digest[0] != '\0' ? PAUSE_PEERS_MS : PAUSE_FIRST_MS;
     pull->failures_count++;
     pull->state = PULL_FAILED;
     pull->failed_boot_ms = agent_now().boot_ms;
-    pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
+    pull->next_boot_ms =
+        pull->failed_boot_ms + backoff_ms(pull->failures_count, first_ms, PAUSE_MAX_MS);
     agent_warn("%s: %s", buf_text(&pull->subject), pull->error.message);
     if (pull->error.code == ERROR_NO_SPACE)
         note_shortage(pull);

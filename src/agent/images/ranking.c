@@ -46,25 +46,15 @@ bool ranking_fits(const struct ranking *ranking, const struct wire_member *recor
     return true;
 }
 
-struct add {
-    struct ranking *ranking;
-    uint64_t self;
-};
-
-static bool add_member(void *context, const struct core_member *member)
-{
-    struct add *add = context;
-    if (member->self)
-        add->self = member->node;
-    if ((member->self || member->status == CORE_MEMBER_ALIVE) &&
-        ranking_fits(add->ranking, member->record))
-        ranking_add(add->ranking, member->node);
-    return true;
-}
-
 uint64_t ranking_add_members(struct ranking *ranking, const struct core *core)
 {
-    struct add add = {.ranking = ranking};
-    core_each_member(core, add_member, &add);
-    return add.self;
+    uint64_t self = 0;
+    CORE_MEMBERS_FOREACH (member, core) {
+        if (member->self)
+            self = member->node;
+        if ((member->self || member->status == CORE_MEMBER_ALIVE) &&
+            ranking_fits(ranking, member->record))
+            ranking_add(ranking, member->node);
+    }
+    return self;
 }

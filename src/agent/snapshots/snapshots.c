@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/backoff.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "shoal/volume_replicas.h"
@@ -62,8 +63,8 @@ static void finish(struct schedule *schedule, bool has_failed)
     schedule->hold = NULL;
     schedule->capture = NULL;
     schedule->is_busy = false;
-    uint64_t doubled_ms = schedule->retry_ms == 0 ? RETRY_MS_MIN : 2 * schedule->retry_ms;
-    schedule->retry_ms = !has_failed ? 0 : doubled_ms < RETRY_MS_MAX ? doubled_ms : RETRY_MS_MAX;
+    schedule->retry_ms =
+        has_failed ? backoff_next_ms(schedule->retry_ms, RETRY_MS_MIN, RETRY_MS_MAX) : 0;
     schedule->retry_boot_ms = has_failed ? agent_now().boot_ms + schedule->retry_ms : 0;
 }
 
@@ -196,24 +197,27 @@ static void examine(struct agent *agent, const struct bound_pvc *bound)
 
 /* ---- Scanning the bindings */
 
-struct scan {
-    struct agent *agent;
-    char node[17];
-    size_t examined_count;
-};
-
-static bool visit_binding(void *context, const struct store_object *object)
+/* Examines the next bindings that name this node. Returns true if a whole batch was left. */
+static bool scan_bindings(struct agent *agent)
 {
-    struct scan *scan = context;
-    struct agent *agent = scan->agent;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX], node[17];
     struct bound_pvc bound;
-    if (memmem(object->body.data, object->body.size_bytes, scan->node, 16) == NULL)
-        return true;
-    if (pvc_of_binding(agent, object, &bound) && bound.binding.node == agent->identity.id &&
-        !bound.binding.is_external)
-        examine(agent, &bound);
-    (void)snprintf(agent->snapshots->scan_last, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
-    return ++scan->examined_count < SCAN_BATCH;
+    size_t count = 0;
+    (void)snprintf(node, sizeof(node), "%016llx", (unsigned long long)agent->identity.id);
+    memcpy(after, agent->snapshots->scan_last, sizeof(after));
+    CORE_OBJECTS_FOREACH (object, agent->core,
+                          model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                          .after = after) {
+        if (memmem(object->body.data, object->body.size_bytes, node, 16) == NULL)
+            continue;
+        if (pvc_of_binding(agent, object, &bound) && bound.binding.node == agent->identity.id &&
+            !bound.binding.is_external)
+            examine(agent, &bound);
+        (void)snprintf(agent->snapshots->scan_last, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
+        if (++count == SCAN_BATCH)
+            return true;
+    }
+    return false;
 }
 
 static void schedule_free(struct schedule *schedule)
@@ -241,19 +245,12 @@ static void end_scan(struct agent *agent)
 static void on_scan_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    struct scan scan = {.agent = agent};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
     if (agent->closing)
         return;
-    (void)snprintf(scan.node, sizeof(scan.node), "%016llx", (unsigned long long)agent->identity.id);
-    memcpy(after, agent->snapshots->scan_last, sizeof(after));
-    if (core_synced(agent->core))
-        core_each_object_after(agent->core,
-                               model_key_prefix(&model_kind_volumebinding, NULL, prefix), after,
-                               visit_binding, &scan);
-    if (core_synced(agent->core) && scan.examined_count < SCAN_BATCH)
+    const bool has_more = core_synced(agent->core) && scan_bindings(agent);
+    if (core_synced(agent->core) && !has_more)
         end_scan(agent);
-    (void)uv_timer_start(timer, on_scan_timer, scan.examined_count < SCAN_BATCH ? SCAN_MS : 1, 0);
+    (void)uv_timer_start(timer, on_scan_timer, has_more ? 1 : SCAN_MS, 0);
 }
 
 /* ---- Startup and shutdown */

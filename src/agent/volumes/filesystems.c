@@ -93,21 +93,21 @@ static bool publish_capacity(const struct filesystems_pass *pass, uint64_t capac
 {
     struct filesystems *state = pass->agent->volumes->filesystems;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    struct store_object pv;
     size_t size_bytes = 0;
-    if (state->is_publishing || pass->agent->closing ||
-        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", pass->name) ||
-        !core_object(pass->agent->core, model_key_format(&key, text), &pv))
+    if (state->is_publishing || pass->agent->closing)
         return false;
-    json_auto_t *json = model_stored_parse(pv.body.data, pv.body.size_bytes);
+    const struct store_object *pv = pvc_find_volume(pass->agent, pass->name);
+    if (pv == NULL)
+        return false;
+    (void)snprintf(text, sizeof(text), "%s", pv->key);
+    json_auto_t *json = model_body_parse(pv->body);
     if (!model_volume_set_capacity(json, capacity_bytes))
         return false;
     MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
     const struct core_request request = {.verb = CORE_REPLACE,
                                          .key = text,
                                          .body = {(const uint8_t *)body, size_bytes},
-                                         .precondition_hlc = pv.version.hlc};
+                                         .precondition_hlc = pv->version.hlc};
     state->is_publishing = true;
     host_submit(pass->agent, &request, on_published, state);
     return true;
@@ -314,13 +314,6 @@ static void on_pass_ended(void *context)
     mem_free(pass);
 }
 
-static bool note_any(void *context, const struct store_object *object)
-{
-    (void)object;
-    *(bool *)context = true;
-    return false;
-}
-
 /* A cluster without PVCs needs only the reviews, and so starts no thread each second. */
 static void on_pass_due(uv_timer_t *timer)
 {
@@ -331,8 +324,11 @@ static void on_pass_due(uv_timer_t *timer)
     const bool reviews =
         now_boot_ms >= state->review_boot_ms || now_boot_ms < state->changed_boot_ms;
     bool is_needed = reviews;
-    core_each_object(agent->core, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                     note_any, &is_needed);
+    CORE_OBJECTS_FOREACH (pvc, agent->core,
+                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix)) {
+        is_needed = true;
+        break;
+    }
     struct filesystems_pass *pass = MEM_NEW(struct filesystems_pass);
     pass->agent = agent;
     pass->reviews_directories = reviews;

@@ -10,8 +10,7 @@
 #include "cluster/labels.h"
 #include "host_info.h"
 #include "model/admission/pod_security.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
@@ -23,32 +22,36 @@
 
 /* ---- Cluster state */
 
-static json_t *read_object(const struct agent *agent, const char *key,
-                           struct store_object *ret_object)
+const struct store_object *pvc_find_volume(const struct agent *agent, const char *name)
 {
-    return core_object(agent->core, key, ret_object)
-               ? model_stored_parse(ret_object->body.data, ret_object->body.size_bytes)
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
+               ? core_get(agent->core, model_key_format(&key, text))
                : NULL;
 }
 
 bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    if (!core_object(agent->core, claim_key, &ret_bound->claim) ||
-        !model_binding_key(claim_key, ret_bound->claim.uid, key) ||
-        !core_object(agent->core, key, &object))
+    const struct store_object *claim = core_get(agent->core, claim_key);
+    if (claim == NULL)
         return false;
-    ret_bound->bound_wall_ms = object.created_wall_ms;
-    ret_bound->version = object.version;
-    return model_binding_read(object.body, &ret_bound->binding);
+    ret_bound->claim = *claim;
+    const struct store_object *object =
+        model_binding_key(claim_key, claim->uid, key) ? core_get(agent->core, key) : NULL;
+    if (object == NULL)
+        return false;
+    ret_bound->bound_wall_ms = object->created_wall_ms;
+    ret_bound->version = object->version;
+    return MODEL_BINDING_OF(object, &ret_bound->binding);
 }
 
 bool pvc_of_binding(const struct agent *agent, const struct store_object *binding,
                     struct bound_pvc *ret_bound)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    return model_binding_read(binding->body, &ret_bound->binding) && /* It is no reservation. */
+    return MODEL_BINDING_OF(binding, &ret_bound->binding) && /* It is no reservation. */
            model_owners_of(binding->body, owners) > 0 &&
            pvc_find(agent, owners[0].key, ret_bound) &&
            memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;
@@ -89,16 +92,15 @@ void pvc_event(struct agent *agent, const char *claim_key, bool is_warning, cons
                const char *message)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    struct store_object claim;
+    const struct store_object *claim = agent->api != NULL ? core_get(agent->core, claim_key) : NULL;
     struct model_key key;
-    if (agent->api == NULL || !core_object(agent->core, claim_key, &claim) ||
-        !model_key_parse(claim_key, &key))
+    if (claim == NULL || !model_key_parse(claim_key, &key))
         return;
     api_object_event(agent->api,
                      &(struct api_object_event){.kind = &model_kind_persistentvolumeclaim,
                                                 .namespace_name = key.namespace_name,
                                                 .name = key.name,
-                                                .uid = model_uid_format(claim.uid, uid),
+                                                .uid = model_uid_format(claim->uid, uid),
                                                 .container = "",
                                                 .warning = is_warning,
                                                 .reason = reason,
@@ -113,19 +115,14 @@ void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, co
 json_t *pvc_static_volume_data(const struct agent *agent, const char *name, struct error *error)
 {
     model_privileges_t forbidden = 0;
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    json_auto_t *volume = model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
-                              ? read_object(agent, model_key_format(&key, text), &object)
-                              : NULL;
-    json_t *path = field_at(volume, "spec.local.path");
-    if (path == NULL)
-        path = field_at(volume, "spec.hostPath.path");
-    json_t *data = path != NULL ? json_incref(path) : NULL;
-    const struct model_volume_type *remote = model_volume_remote_type_of(field_at(volume, "spec"));
+    const struct kube_persistent_volume_spec *spec =
+        KUBE_OF(persistent_volume, pvc_find_volume(agent, name))->spec;
+    const char *path = spec->local->path[0] != '\0' ? spec->local->path : spec->host_path->path;
+    json_t *data = path[0] != '\0' ? json_string(path) : NULL;
+    json_auto_t *source = slice_parse(spec->json);
+    const struct model_volume_type *remote = model_volume_remote_type_of(source);
     if (remote != NULL)
-        data = model_volume_describe_remote(remote, field_at(volume, "spec"), error);
+        data = model_volume_describe_remote(remote, source, error);
     else if (host_forbidden(agent->options->forbid, &forbidden, error) == 0 &&
              (forbidden & model_privilege_find("hostPath")) != 0)
         (void)error_set(error, ERROR_DENIED,
@@ -190,8 +187,7 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
 json_t *pvc_first_manifest(const struct store_object *claim)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    json_auto_t *json = model_stored_parse(claim->body.data, claim->body.size_bytes);
-    return json_pack("{s:s, s:s, s:O*}", "claim", claim->key, "uid",
+    return json_pack("{s:s, s:s, s:s*}", "claim", claim->key, "uid",
                      model_uid_format(claim->uid, uid), "restoreOf",
-                     json_object_get(field_at(json, "metadata.labels"), MODEL_LABEL_RESTORE_OF));
+                     model_pairs_get(&KUBE_METADATA(claim)->labels, MODEL_LABEL_RESTORE_OF));
 }

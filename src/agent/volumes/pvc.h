@@ -19,6 +19,8 @@ struct bound_pvc {
 
 /* Both return false unless the PVC exists and is bound. */
 bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound);
+/* Returns the PersistentVolume with this name, or NULL. */
+const struct store_object *pvc_find_volume(const struct agent *agent, const char *name);
 bool pvc_of_binding(const struct agent *agent, const struct store_object *binding,
                     struct bound_pvc *ret_bound);
 /* Returns a new manifest (volume/manifest.h) for a volume that is filled before the PVC is bound.

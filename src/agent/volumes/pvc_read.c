@@ -115,7 +115,7 @@ static int read_claim(struct agent *agent, struct podspec *podspec, const char *
     struct bound_pvc bound;
     const struct model_binding *binding = &bound.binding;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
-        !core_object(agent->core, model_key_format(&key, claim_key), &bound.claim))
+        core_get(agent->core, model_key_format(&key, claim_key)) == NULL)
         return error_set(error, ERROR_NOT_FOUND, "persistentvolumeclaim \"%s\" not found", name);
     const bool is_bound = pvc_find(agent, claim_key, &bound);
     podspec->has_claim_elsewhere =

@@ -6,7 +6,7 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "ingress_proxy/service_entries.h"
-#include "model/encoding/json_field.h"
+#include "model/kube/kubernetes.h"
 #include "model/pod/volume_type.h"
 #include "transport/resolve.h"
 #include "volumes_internal.h"
@@ -67,16 +67,15 @@ bool remote_servers_find_service(const struct agent *agent, const char *name,
     char service[MODEL_NAME_CHARS_MAX + 1], namespace_name[MODEL_NAME_CHARS_MAX + 1], rest[64];
     char key_text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object object;
     struct address address;
     struct error ignored = ERROR_INIT;
     if (sscanf(name, "%253[^.].%253[^.].%63s", service, namespace_name, rest) != 3 ||
         (strcmp(rest, "svc") != 0 && strcmp(rest, "svc." CLUSTER_DOMAIN) != 0) ||
-        !model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, service) ||
-        !core_object(agent->core, model_key_format(&key, key_text), &object))
+        !model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, service))
         return false;
-    json_auto_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
-    bool found = address_parse(field_text(json, "spec.clusterIP"), 0, &address, &ignored) == 0;
+    const struct store_object *object = core_get(agent->core, model_key_format(&key, key_text));
+    bool found = object != NULL && address_parse(KUBE_OF(service, object)->spec->cluster_ip, 0,
+                                                 &address, &ignored) == 0;
     if (found)
         (void)address_format_ip(address.ip, text);
     return found;

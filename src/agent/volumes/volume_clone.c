@@ -221,45 +221,36 @@ static struct clone *clone_new(struct agent *agent, const struct store_object *c
     return clone;
 }
 
-struct search {
-    struct agent *agent;
-    struct clone *copied; /* A clone that lacks only its binding. */
-};
-
-/* Starts the clone if this node must create the PVC's volume. */
-static bool consider(void *context, const struct store_object *object)
+/* Starts the clone if this node must create the PVC's volume. Returns a clone that lacks only its
+ * binding, or NULL. */
+static struct clone *consider(struct agent *agent, const struct store_object *object)
 {
-    struct search *search = context;
-    struct agent *agent = search->agent;
     char text[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
-    struct store_object binding;
     struct model_claim claim;
     struct model_key key, source;
     struct bound_pvc bound;
     buf_auto_t path = BUF_INIT;
     /* Few PVCs have a data source, so search the raw JSON before parsing it. */
     if (memmem(object->body.data, object->body.size_bytes, "\"dataSource", 11) == NULL ||
-        !model_binding_key(object->key, object->uid, text) ||
-        core_object(agent->core, text, &binding) || !model_key_parse(object->key, &key) ||
-        !may_start(agent, object, &key) || !model_claim_decode(object->body, &claim))
-        return true;
+        !model_binding_key(object->key, object->uid, text) || core_get(agent->core, text) != NULL ||
+        !model_key_parse(object->key, &key) || !may_start(agent, object, &key) ||
+        !model_claim_decode(KUBE_OF(persistent_volume_claim, object), &claim))
+        return NULL;
     model_binding_volume_name(object->uid, volume);
-    if (volume_find(agent->options->data_dir, volume, &path)) {
-        search->copied = clone_new(agent, object, claim.source);
-    } else if (claim.source[0] != '\0' &&
-               model_key_set(&source, MODEL_KIND_PERSISTENTVOLUMECLAIM, key.namespace_name,
-                             claim.source) &&
-               core_may_clone_locally(agent->core, object->key, model_key_format(&source, text)) &&
-               find_source(agent, text, &bound)) {
+    if (volume_find(agent->options->data_dir, volume, &path))
+        return clone_new(agent, object, claim.source);
+    if (claim.source[0] != '\0' &&
+        model_key_set(&source, MODEL_KIND_PERSISTENTVOLUMECLAIM, key.namespace_name,
+                      claim.source) &&
+        core_may_clone_locally(agent->core, object->key, model_key_format(&source, text)) &&
+        find_source(agent, text, &bound))
         begin_copy(clone_new(agent, object, claim.source), &bound, claim.snapshot);
-    }
-    model_claim_fini(&claim);
-    return search->copied == NULL;
+    return NULL;
 }
 
 void volume_clone_reconcile(struct agent *agent)
 {
-    struct search search = {.agent = agent};
+    struct clone *copied = NULL;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct clone *clone, *next;
     if (agent->closing || agent->api == NULL)
@@ -267,10 +258,12 @@ void volume_clone_reconcile(struct agent *agent)
     LIST_FOREACH_SAFE(clone, &agent->volumes->clones, in_volumes, next)
     if (clone->retry_boot_ms != 0 && clone->retry_boot_ms <= agent_now().boot_ms)
         clone_free(clone);
-    core_each_object(agent->core, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                     consider, &search);
-    if (search.copied != NULL) /* This steps the core, so it must follow the search. */
-        begin_binding(search.copied);
+    CORE_OBJECTS_FOREACH (pvc, agent->core,
+                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+        if ((copied = consider(agent, pvc)) != NULL)
+            break;
+    if (copied != NULL) /* This steps the core, so it must follow the search. */
+        begin_binding(copied);
 }
 
 void volume_clone_free_all(struct agent *agent)

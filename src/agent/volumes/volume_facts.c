@@ -7,8 +7,8 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "jobs.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "podspec/pod_table.h"
@@ -45,43 +45,28 @@ enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t n
 
 /* ---- The PVC that has the volume on this node */
 
-struct holder_search {
-    const struct agent *agent;
-    const struct volume_inquiry *inquiry;
-    struct bound_pvc holder;
-    bool found;
-};
-
 /* Returns true if the volume belongs to the PVC. A matching volume name is not enough, because PVCs
  * in two namespaces can share a UID (pvc.c). */
-static bool holds(const struct holder_search *search, const struct bound_pvc *bound)
+static bool holds(const struct agent *agent, const struct volume_inquiry *inquiry,
+                  const struct bound_pvc *bound)
 {
     char own[MODEL_NAME_CHARS_MAX + 1];
-    const char *owner = search->inquiry->manifest.pvc;
+    const char *owner = inquiry->manifest.pvc;
     model_binding_volume_name(bound->binding.claim_uid, own);
-    return bound->binding.node == search->agent->identity.id &&
-           strcmp(bound->binding.volume, search->inquiry->name) == 0 &&
-           (strcmp(own, search->inquiry->name) != 0 || owner[0] == '\0' ||
+    return bound->binding.node == agent->identity.id &&
+           strcmp(bound->binding.volume, inquiry->name) == 0 &&
+           (strcmp(own, inquiry->name) != 0 || owner[0] == '\0' ||
             strcmp(owner, bound->claim.key) == 0);
-}
-
-static bool note_holder(void *context, const struct store_object *object)
-{
-    struct holder_search *search = context;
-    const char *name = search->inquiry->name;
-    search->found =
-        memmem(object->body.data, object->body.size_bytes, name, strlen(name)) != NULL &&
-        pvc_of_binding(search->agent, object, &search->holder) && holds(search, &search->holder);
-    return !search->found;
 }
 
 static void name_holder(struct volume_manifest *manifest, const struct store_object *claim)
 {
-    json_auto_t *json = model_stored_parse(claim->body.data, claim->body.size_bytes);
+    const struct model_pairs *requests =
+        &KUBE_OF(persistent_volume_claim, claim)->spec->resources->requests;
     (void)snprintf(manifest->pvc, sizeof(manifest->pvc), "%s", claim->key);
     (void)model_uid_format(claim->uid, manifest->uid);
     (void)snprintf(manifest->size, sizeof(manifest->size), "%s",
-                   field_text(json, "spec.resources.requests.storage"));
+                   model_pairs_text(requests, "storage"));
 }
 
 /* Finds the PVC that the volume is bound to. For a retained volume, this may differ from the PVC in
@@ -89,14 +74,18 @@ static void name_holder(struct volume_manifest *manifest, const struct store_obj
 static void find_holder(const struct agent *agent, struct volume_inquiry *inquiry)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct holder_search search = {.agent = agent, .inquiry = inquiry};
-    search.found =
-        pvc_find(agent, inquiry->manifest.pvc, &search.holder) && holds(&search, &search.holder);
-    if (!search.found)
-        core_each_object(agent->core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
-                         note_holder, &search);
-    if (search.found)
-        name_holder(&inquiry->manifest, &search.holder.claim);
+    struct bound_pvc holder;
+    bool is_found =
+        pvc_find(agent, inquiry->manifest.pvc, &holder) && holds(agent, inquiry, &holder);
+    CORE_OBJECTS_FOREACH (object, agent->core,
+                          model_key_prefix(&model_kind_volumebinding, NULL, prefix)) {
+        if (is_found)
+            break;
+        is_found = strcmp(KUBE_OF(volume_binding, object)->spec->volume, inquiry->name) == 0 &&
+                   pvc_of_binding(agent, object, &holder) && holds(agent, inquiry, &holder);
+    }
+    if (is_found)
+        name_holder(&inquiry->manifest, &holder.claim);
 }
 
 /* ---- Facts */
@@ -106,20 +95,20 @@ static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry
     struct volume_facts *facts = &inquiry->facts;
     const char *key = inquiry->manifest.pvc;
     struct bound_pvc bound;
-    struct store_object claim;
     uint8_t uid[16];
     if (!model_uid_parse(inquiry->manifest.uid, uid))
         return;
+    const struct store_object *claim = core_get(agent->core, key);
     bool is_bound = pvc_find(agent, key, &bound);
     bool names_volume = is_bound && strcmp(bound.binding.volume, inquiry->name) == 0;
     facts->pvc.deleted = core_is_deleted(agent->core, key, uid);
-    facts->pvc.exists = names_volume || (core_object(agent->core, key, &claim) &&
-                                         memcmp(claim.uid, uid, sizeof(uid)) == 0);
+    facts->pvc.exists =
+        names_volume || (claim != NULL && memcmp(claim->uid, uid, sizeof(uid)) == 0);
     if (!facts->pvc.exists)
         return;
     if (!is_bound) {
         facts->pvc.is_copy =
-            memmem(claim.body.data, claim.body.size_bytes, "\"dataSource", 11) != NULL;
+            memmem(claim->body.data, claim->body.size_bytes, "\"dataSource", 11) != NULL;
         return;
     }
     facts->binding.node = bound.binding.node;
@@ -140,39 +129,35 @@ static void read_policy(const struct agent *agent, struct volume_inquiry *inquir
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", inquiry->name))
         return;
-    if (!core_object(agent->core, model_key_format(&key, text), &object)) {
+    const struct store_object *object = core_get(agent->core, model_key_format(&key, text));
+    if (object == NULL) {
         inquiry->facts.pv.deleted_version = core_deleted_version(agent->core, text);
         return;
     }
-    json_auto_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
-    inquiry->facts.pv.version = object.version.hlc;
-    inquiry->facts.pv.edited = object.generation > 1;
-    inquiry->facts.pv.retains =
-        strcmp(field_text(json, "spec.persistentVolumeReclaimPolicy"), "Delete") != 0;
+    inquiry->facts.pv.version = object->version.hlc;
+    inquiry->facts.pv.edited = object->generation > 1;
+    inquiry->facts.pv.retains = !model_pv_deletes_data(KUBE_OF(persistent_volume, object));
 }
 
 /* Sets Retain on the PersistentVolume too, because a move does not transfer the manifest. */
 static void publish_retain(struct agent *agent, const char *name)
 {
-    struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
+    const struct store_object *object = pvc_find_volume(agent, name);
     size_t size_bytes = 0;
-    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name) ||
-        !core_object(agent->core, model_key_format(&key, text), &object))
+    if (object == NULL)
         return;
-    json_auto_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
-    (void)json_object_set_new(json_object_get(json, "spec"), "persistentVolumeReclaimPolicy",
-                              json_string("Retain"));
+    (void)snprintf(text, sizeof(text), "%s", object->key);
+    json_auto_t *json = model_body_parse(object->body);
+    model_spec_set(json, "persistentVolumeReclaimPolicy", json_string("Retain"));
     char *body = model_dump_generated(json, &size_bytes);
     host_submit(agent,
                 &(struct core_request){.verb = CORE_REPLACE,
                                        .key = text,
                                        .body = {(const uint8_t *)body, size_bytes},
-                                       .precondition_hlc = object.version.hlc,
+                                       .precondition_hlc = object->version.hlc,
                                        .ack = CORE_ACK_LOCAL},
                 NULL, NULL); /* If it fails, the next review tries again. */
     mem_free(body);

@@ -198,9 +198,8 @@ static bool review_replica(void *context, const struct replica *replica)
 
 /* Collects the bindings to this node, or to an earlier node with the same name. Runs on the event
  * loop. */
-static bool note_expected(void *context, const struct store_object *object)
+static void note_expected(struct review *review, const struct store_object *object)
 {
-    struct review *review = context;
     const struct agent *agent = review->agent;
     struct bound_pvc bound;
     struct error ignored = ERROR_INIT;
@@ -210,10 +209,10 @@ static bool note_expected(void *context, const struct store_object *object)
     if ((memmem(object->body.data, object->body.size_bytes, id, 16) == NULL &&
          memmem(object->body.data, object->body.size_bytes, agent->name, name_bytes) == NULL) ||
         !pvc_of_binding(agent, object, &bound) || bound.binding.anywhere || bound.binding.promoting)
-        return true;
+        return;
     bool own = bound.binding.node == agent->identity.id;
     if (!own && !pvc_binding_names_this_node(agent, &bound))
-        return true;
+        return;
     enum volume_presence presence = volume_facts_presence(agent, bound.binding.node);
     review->undecided = review->undecided || presence == VOLUME_NODE_UNSURE;
     if (own || presence == VOLUME_NODE_GONE)
@@ -223,7 +222,6 @@ static bool note_expected(void *context, const struct store_object *object)
                       bound.binding.volume, "from", (json_int_t)(own ? 0 : bound.binding.node),
                       "inherited", (int)pvc_is_inherited(agent, &bound), "path",
                       own ? NULL : pvc_static_volume_data(agent, bound.binding.volume, &ignored)));
-    return true;
 }
 
 static void list_expected(void *owner, void *context)
@@ -231,8 +229,9 @@ static void list_expected(void *owner, void *context)
     const struct agent *agent = owner;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!agent->closing)
-        core_each_object(agent->core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
-                         note_expected, context);
+        CORE_OBJECTS_FOREACH (object, agent->core,
+                              model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+            note_expected(context, object);
 }
 
 static bool has_files(const char *path)

@@ -122,12 +122,11 @@ static model_access_modes_t modes_of(const struct agent *agent, const char *name
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object claim;
     if (volume->kind != MODEL_VOLUME_CLAIM ||
-        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, volume->claim) ||
-        !core_object(agent->core, model_key_format(&key, text), &claim))
+        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, volume->claim))
         return 0;
-    return model_claim_modes(claim.body);
+    return model_claim_modes(
+        KUBE_OF(persistent_volume_claim, core_get(agent->core, model_key_format(&key, text))));
 }
 
 int writers_admit(struct agent *agent, const struct podspec *podspec, struct error *error)

@@ -149,22 +149,24 @@ static void adopt_local(struct api_request *request)
         .exchange = strcmp(query(request, "exchange"), "true") == 0,
         .discard = strcmp(query(request, "discard"), "true") == 0};
     struct model_key key;
-    struct store_object pvc;
     struct model_binding binding;
     (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(request, "volume"));
-    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(request, "namespace"),
-                       query(request, "claim")) ||
-        !core_object(api->host.core, model_key_format(&key, wanted.pvc), &pvc)) {
+    const struct store_object *pvc =
+        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(request, "namespace"),
+                      query(request, "claim"))
+            ? core_get(api->host.core, model_key_format(&key, wanted.pvc))
+            : NULL;
+    if (pvc == NULL) {
         respond_not_found(request, &model_kind_persistentvolumeclaim, query(request, "claim"));
         return;
     }
-    memcpy(wanted.pvc_uid, pvc.uid, sizeof(pvc.uid));
+    memcpy(wanted.pvc_uid, pvc->uid, sizeof(pvc->uid));
     struct adoption *adoption = MEM_NEW(struct adoption);
     *adoption = (struct adoption){
         .api = api,
         .request = request_await(request, true),
         .assignment = wanted,
-        .wanted = {.verb = binding_find(api, &pvc, &binding) ? VOLUME_ADOPT : VOLUME_BIND,
+        .wanted = {.verb = binding_find(api, pvc, &binding) ? VOLUME_ADOPT : VOLUME_BIND,
                    .replace = wanted.replace}};
     submit_adoption(adoption, true, on_adoption_checked);
 }

@@ -12,8 +12,7 @@
 #include "api/host/volumes.h"
 #include "bindings.h"
 #include "lookup/lookup.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "model/kube/shoal.h"
 #include "shoal/volume_moves.h"
 
 /* Interval of progress reports, which also keep the connection alive. */
@@ -64,25 +63,26 @@ static void add_companion(void *context, const char *pvc_key)
         (void)json_object_set_new(context, key.name, json_true());
 }
 
-static json_t *describe_check(const struct move *move, const json_t *binding)
+static json_t *describe_check(const struct move *move,
+                              const struct kube_volume_binding_spec *binding)
 {
     buf_auto_t why = BUF_INIT;
     json_t *companions = json_object();
     (void)core_pvc_can_move(move->request->api->host.core, move->pvc, move->wanted.node,
                             add_companion, companions, &why);
-    return json_pack("{s:s, s:s, s:o, s:s*}", "node", field_text(binding, "nodeName"), "volume",
-                     field_text(binding, "volume"), "companions", companions, "obstacle",
+    return json_pack("{s:s, s:s, s:o, s:s*}", "node", binding->node_name, "volume", binding->volume,
+                     "companions", companions, "obstacle",
                      why.size_bytes > 0 ? buf_text(&why) : NULL);
 }
 
 static json_t *describe_success(struct move *move, struct bytes reply)
 {
-    json_auto_t *binding = model_stored_parse(reply.data, reply.size_bytes);
+    KUBE_LOCAL(volume_binding_spec, binding, reply);
     if (copies(move))
-        report_progress(move, field_number(binding, "copiedBytes", 0));
+        report_progress(move, binding->copied_bytes);
     return move->wanted.is_check ? describe_check(move, binding)
-                                 : json_pack("{s:s, s:s}", "node", field_text(binding, "nodeName"),
-                                             "movingTo", field_text(binding, "movingToName"));
+                                 : json_pack("{s:s, s:s}", "node", binding->node_name, "movingTo",
+                                             binding->moving_to_name);
 }
 
 static void respond_outcome(struct move *move, enum error_code code, const char *message,

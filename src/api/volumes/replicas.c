@@ -11,42 +11,34 @@
 
 /* ---- Status */
 
-struct listing {
-    struct api *api;
-    const struct model_binding *binding;
-    const struct model_replication *plan;
-    json_t *items;
-};
-
-static bool add_replica(void *context, const struct store_object *object)
+static void add_replica(struct api *api, const struct model_binding *binding,
+                        const struct model_replication *plan, const struct store_object *object,
+                        json_t *items)
 {
-    const struct listing *listing = context;
     struct model_replica replica;
     struct core_member member;
-    if (!model_replica_read(object->body, &replica) ||
-        (replica.node == listing->binding->node && !listing->binding->promoting) ||
-        (replica.instant_wall_ms == 0 && !model_replication_lists(listing->plan, replica.node)))
-        return true;
-    bool is_up = core_member(listing->api->host.core, replica.node, &member) &&
+    if (!MODEL_REPLICA_OF(object, &replica) ||
+        (replica.node == binding->node && !binding->promoting) ||
+        (replica.instant_wall_ms == 0 && !model_replication_lists(plan, replica.node)))
+        return;
+    bool is_up = core_member(api->host.core, replica.node, &member) &&
                  (member.status == CORE_MEMBER_ALIVE || member.status == CORE_MEMBER_SUSPECT);
     json_t *item = json_pack("{s:s, s:b, s:b, s:s*}", "node", replica.node_name, "nodeIsUp", is_up,
-                             "surplus", !model_replication_lists(listing->plan, replica.node),
-                             "error", replica.error[0] != '\0' ? replica.error : NULL);
+                             "surplus", !model_replication_lists(plan, replica.node), "error",
+                             replica.error[0] != '\0' ? replica.error : NULL);
     if (replica.instant_wall_ms != 0)
         (void)json_object_set_new(item, "instantMs",
                                   json_integer((json_int_t)replica.instant_wall_ms));
     /* After a move, an adoption or a failover, the plan is briefly that of the previous binding. */
-    if (replica.idle_id != 0 && replica.idle_id == listing->plan->idle_id &&
-        listing->plan->node == listing->binding->node &&
-        listing->plan->epoch == listing->binding->epoch)
+    if (replica.idle_id != 0 && replica.idle_id == plan->idle_id && plan->node == binding->node &&
+        plan->epoch == binding->epoch)
         (void)json_object_set_new(item, "complete", json_true());
-    if (replica.instant_wall_ms != 0 && model_binding_has_replaced(listing->binding, replica.epoch))
+    if (replica.instant_wall_ms != 0 && model_binding_has_replaced(binding, replica.epoch))
         (void)json_object_set_new(item, "replaced", json_true());
     if (replica.withheld[0] != '\0')
         (void)json_object_set_new(item, "withheld", json_string(replica.withheld));
     field_set_time(item, "time", replica.instant_wall_ms);
-    (void)json_array_append_new(listing->items, item);
-    return true;
+    (void)json_array_append_new(items, item);
 }
 
 static json_t *list_replicas(struct api *api, const struct store_object *pvc,
@@ -54,18 +46,11 @@ static json_t *list_replicas(struct api *api, const struct store_object *pvc,
                              const struct model_replication *plan)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct listing listing = {.api = api, .binding = binding, .plan = plan, .items = json_array()};
+    json_t *items = json_array();
     if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
-        core_each_object(api->host.core, prefix, add_replica, &listing);
-    return listing.items;
-}
-
-static bool note_failover(void *context, const struct store_object *object)
-{
-    struct model_replica *last = context, replica;
-    if (model_replica_read(object->body, &replica) && replica.failover.epoch > last->failover.epoch)
-        *last = replica;
-    return true;
+        CORE_OBJECTS_FOREACH (object, api->host.core, prefix)
+            add_replica(api, binding, plan, object, items);
+    return items;
 }
 
 /* Finds the VolumeReplica with the PVC's last failover. Returns false if there was none. */
@@ -73,9 +58,13 @@ static bool find_last_failover(struct api *api, const struct store_object *pvc,
                                struct model_replica *ret_replica)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_replica replica;
     ret_replica->failover.epoch = 0;
     if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
-        core_each_object(api->host.core, prefix, note_failover, ret_replica);
+        CORE_OBJECTS_FOREACH (object, api->host.core, prefix)
+            if (MODEL_REPLICA_OF(object, &replica) &&
+                replica.failover.epoch > ret_replica->failover.epoch)
+                *ret_replica = replica;
     return ret_replica->failover.epoch != 0;
 }
 
@@ -171,29 +160,27 @@ static void put_failover(struct samples *samples, const struct model_key *pvc,
         put_seconds(&samples->losses, failover->lost_ms);
 }
 
-static bool sample_volume(void *context, const struct store_object *object)
+static void sample_volume(struct samples *samples, const struct store_object *object)
 {
-    struct samples *samples = context;
     struct model_replication plan;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct store_object pvc;
     struct model_key key;
     struct model_replica promoted;
-    if (!model_replication_read(object->body, &plan) || plan.node != relay_self(samples->api) ||
-        model_owners_of(object->body, owners) == 0 || !model_key_parse(owners[0].key, &key) ||
-        !core_object(samples->api->host.core, owners[0].key, &pvc) ||
-        memcmp(pvc.uid, owners[0].uid, sizeof(pvc.uid)) != 0)
-        return true;
+    if (!MODEL_REPLICATION_OF(object, &plan) || plan.node != relay_self(samples->api) ||
+        model_owners_of(object->body, owners) == 0 || !model_key_parse(owners[0].key, &key))
+        return;
+    const struct store_object *pvc = core_get(samples->api->host.core, owners[0].key);
+    if (pvc == NULL || memcmp(pvc->uid, owners[0].uid, sizeof(pvc->uid)) != 0)
+        return;
     put_name(&samples->wanted, "replicas_wanted", &key);
     buf_printf(&samples->wanted, "} %u\n", plan.replicas);
     put_name(&samples->intervals, "replication_interval_seconds", &key);
     put_seconds(&samples->intervals, plan.interval_ms);
     json_auto_t *replicas =
-        list_replicas(samples->api, &pvc, &(struct model_binding){.node = plan.node}, &plan);
+        list_replicas(samples->api, pvc, &(struct model_binding){.node = plan.node}, &plan);
     put_ages(samples, &key, replicas);
-    if (find_last_failover(samples->api, &pvc, &promoted))
+    if (find_last_failover(samples->api, pvc, &promoted))
         put_failover(samples, &key, &promoted.failover);
-    return true;
 }
 
 static void put_gauge(struct buf *out, const char *name, const char *help, struct buf *samples)
@@ -207,8 +194,9 @@ void replicas_put_metrics(struct api *api, struct buf *out)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct samples samples = {.api = api};
-    core_each_object(api->host.core, model_key_prefix(&model_kind_volumereplication, NULL, prefix),
-                     sample_volume, &samples);
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_volumereplication, NULL, prefix))
+        sample_volume(&samples, object);
     put_gauge(out, "replicas_wanted", "Replicas that a volume on this node should have.",
               &samples.wanted);
     put_gauge(out, "replication_interval_seconds", "The age that its replicas should not exceed.",
@@ -229,11 +217,10 @@ static bool find_claim(struct api_request *request, char ret_key[static MODEL_KE
     const char *namespace_name = request_query(request, "namespace");
     const char *name = request_query(request, "claim");
     struct model_key key;
-    struct store_object pvc;
     if (name != NULL &&
         model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                       namespace_name != NULL ? namespace_name : "default", name) &&
-        core_object(request->api->host.core, model_key_format(&key, ret_key), &pvc))
+        core_get(request->api->host.core, model_key_format(&key, ret_key)) != NULL)
         return true;
     respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
     return false;

@@ -30,27 +30,24 @@ static bool has_needed_replica(const struct search *search, const char *pvc_key,
 {
     const struct core *core = search->api->host.core;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     struct core_member member;
     struct model_replica replica;
     return model_replica_key(pvc_key, binding->claim_uid, search->node, key) &&
-           core_object(core, key, &object) && model_replica_read(object.body, &replica) &&
-           replica.instant_wall_ms != 0 &&
+           MODEL_REPLICA_OF(core_get(core, key), &replica) && replica.instant_wall_ms != 0 &&
            (!core_member(core, binding->node, &member) || member.status != CORE_MEMBER_ALIVE);
 }
 
-static bool note_pvc(void *context, const struct store_object *pvc)
+static void note_pvc(struct search *search, const struct store_object *pvc)
 {
-    struct search *search = context;
     struct model_binding binding;
     struct model_key key;
     struct model_replication plan;
     if (!binding_find(search->api, pvc, &binding) || binding.anywhere ||
         !model_key_parse(pvc->key, &key))
-        return true;
+        return;
     bool is_here = binding.node == search->node || binding.moving_to == search->node;
     if (!is_here && !has_needed_replica(search, pvc->key, &binding))
-        return true;
+        return;
     (void)json_object_set_new(
         search->found, binding.volume,
         json_sprintf("persistentvolumeclaim %s/%s", key.namespace_name, key.name));
@@ -59,7 +56,6 @@ static bool note_pvc(void *context, const struct store_object *pvc)
     search->replicated_count += is_here &&
                                 core_volume_replication(search->api->host.core, pvc, &plan) &&
                                 plan.nodes_count > 0;
-    return true;
 }
 
 /* Records a volume whose data would be lost if this node left, unless the volume is due for
@@ -107,9 +103,9 @@ json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
     struct search search = {.api = api, .node = relay_self(api), .found = json_object()};
     const json_t *present = field_at(disk, "volumes");
     json_t *volumes = json_array();
-    core_each_object(api->host.core,
-                     model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix), note_pvc,
-                     &search);
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+        note_pvc(&search, object);
     JSON_ARRAY_FOREACH (item, present)
         note_volume(&search, item);
     JSON_OBJECT_FOREACH (name, description, search.found)
@@ -125,48 +121,41 @@ json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
 struct removal_search {
     struct search common; /* `found` maps a volume name to a sentence. */
     char name[256];       /* The node's name. */
-    char replica_node[MODEL_NAMESPACE_CHARS_MAX + 1];
 };
-
-static bool note_other_replica(void *context, const struct store_object *object)
-{
-    struct removal_search *search = context;
-    struct model_replica replica;
-    struct core_member member;
-    if (!model_replica_read(object->body, &replica) || replica.instant_wall_ms == 0 ||
-        !core_member(search->common.api->host.core, replica.node, &member) ||
-        member.status != CORE_MEMBER_ALIVE)
-        return true;
-    memcpy(search->replica_node, replica.node_name, sizeof(search->replica_node));
-    return false;
-}
 
 static json_t *describe_bound(struct removal_search *search, const struct store_object *pvc,
                               const struct model_key *key)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    search->replica_node[0] = '\0';
+    const struct core *core = search->common.api->host.core;
+    struct model_replica replica;
+    struct core_member member;
+    const char *replica_node = "";
     if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
-        core_each_object(search->common.api->host.core, prefix, note_other_replica, search);
-    if (search->replica_node[0] == '\0')
+        CORE_OBJECTS_FOREACH (object, core, prefix)
+            if (MODEL_REPLICA_OF(object, &replica) && replica.instant_wall_ms != 0 &&
+                core_member(core, replica.node, &member) && member.status == CORE_MEMBER_ALIVE) {
+                replica_node = replica.node_name;
+                break;
+            }
+    if (replica_node[0] == '\0')
         return json_sprintf("node %s has the only copy of persistentvolumeclaim %s/%s; its pods "
                             "wait until the node returns or the PVC is restored from a backup",
                             search->name, key->namespace_name, key->name);
     return json_sprintf("node %s has the only current copy of persistentvolumeclaim %s/%s; to "
                         "continue from its replica on %s, run `shoal volume failover %s -n %s "
                         "--node-is-off`",
-                        search->name, key->namespace_name, key->name, search->replica_node,
-                        key->name, key->namespace_name);
+                        search->name, key->namespace_name, key->name, replica_node, key->name,
+                        key->namespace_name);
 }
 
-static bool note_removed_pvc(void *context, const struct store_object *pvc)
+static void note_removed_pvc(struct removal_search *search, const struct store_object *pvc)
 {
-    struct removal_search *search = context;
     struct model_binding binding;
     struct model_key key;
     json_t *sentence = json_null(); /* Marks the volume as bound, but not stranded. */
     if (!binding_find(search->common.api, pvc, &binding) || !model_key_parse(pvc->key, &key))
-        return true;
+        return;
     if (!binding.anywhere && binding.node == search->common.node)
         sentence = describe_bound(search, pvc, &key);
     else if (!binding.anywhere && has_needed_replica(&search->common, pvc->key, &binding))
@@ -174,47 +163,42 @@ static bool note_removed_pvc(void *context, const struct store_object *pvc)
                                 "node is down too",
                                 search->name, key.namespace_name, key.name);
     (void)json_object_set_new(search->common.found, binding.volume, sentence);
-    return true;
 }
 
 /* Returns the node that a provisioned PersistentVolume's affinity names, or "". */
-static const char *provisioned_node(const json_t *volume)
+static const char *provisioned_node(const struct kube_persistent_volume *volume)
 {
-    const json_t *terms = field_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms");
-    const json_t *expressions = field_at(json_array_get(terms, 0), "matchExpressions");
-    if (strcmp(field_text(volume, "spec.csi.driver"), MODEL_VOLUME_DRIVER) != 0)
-        return "";
-    return json_text(json_array_get(field_at(json_array_get(expressions, 0), "values"), 0));
+    if (strcmp(volume->spec->csi->driver, MODEL_VOLUME_DRIVER) == 0)
+        KUBE_FOREACH (term, volume->spec->node_affinity->required->node_selector_terms)
+            KUBE_FOREACH (expression, term->match_expressions)
+                return expression->values.count > 0 ? expression->values.items[0] : "";
+    return "";
 }
 
 /* Records a PersistentVolume that Shoal keeps on the node although no PVC uses it. */
-static bool note_retained(void *context, const struct store_object *object)
+static void note_retained(struct removal_search *search, const struct store_object *object)
 {
-    struct removal_search *search = context;
-    json_auto_t *volume = model_stored_parse(object->body.data, object->body.size_bytes);
-    const char *name = field_text(volume, "metadata.name");
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, object);
+    const char *name = volume->metadata->name;
     if (json_object_get(search->common.found, name) == NULL &&
-        strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Retain") == 0 &&
+        volume->spec->persistent_volume_reclaim_policy == KUBE_RECLAIM_RETAIN &&
         strcmp(provisioned_node(volume), search->name) == 0)
         (void)json_object_set_new(
             search->common.found, name,
             json_sprintf("node %s has the only copy of the retained persistentvolume %s",
                          search->name, name));
-    return true;
 }
 
-static bool note_pinned(void *context, const struct store_object *pv)
+static void note_pinned(struct removal_search *search, const struct store_object *pv)
 {
-    struct removal_search *search = context;
     char name[MODEL_NAME_CHARS_MAX + 1];
-    if (model_volume_pinned_node(pv->body, name) == search->common.node)
+    if (model_volume_pinned_node(KUBE_OF(persistent_volume, pv), name) == search->common.node)
         (void)json_object_set_new(
             search->common.found, pv->key,
             json_sprintf(
                 "node %s may still have persistentvolume %s mounted; the removal lets another node "
                 "mount it, which corrupts it unless %s is powered off",
                 name, strrchr(pv->key, '/') + 1, name));
-    return true;
 }
 
 json_t *stranded_by_removal(struct api *api, uint64_t node)
@@ -224,13 +208,15 @@ json_t *stranded_by_removal(struct api *api, uint64_t node)
     json_t *sentences = json_array();
     size_t count = 0;
     (void)nodes_name(api, node, search.name);
-    core_each_object(api->host.core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                     note_pinned, &search);
-    core_each_object(api->host.core,
-                     model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                     note_removed_pvc, &search);
-    core_each_object(api->host.core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                     note_retained, &search);
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+        note_pinned(&search, object);
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+        note_removed_pvc(&search, object);
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+        note_retained(&search, object);
     JSON_OBJECT_FOREACH (volume, sentence, search.common.found) {
         if (json_is_string(sentence) && count++ < DESCRIBED_MAX)
             (void)json_array_append(sentences, sentence);

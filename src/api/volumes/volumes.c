@@ -8,7 +8,6 @@
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_search.h"
 #include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -61,8 +60,7 @@ static void restore_stored(json_t *json, const json_t *stored, const char *field
 static void show_class(json_t *json)
 {
     if (model_claim_lacks_class(json))
-        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
-                                  json_string(MODEL_CLASS_BUILTIN));
+        model_spec_set(json, "storageClassName", json_string(MODEL_CLASS_BUILTIN));
 }
 
 static void hide_class(json_t *json, const json_t *stored)
@@ -79,8 +77,7 @@ static void choose_class(struct api *api, json_t *json, const json_t *stored)
                            ? core_default_storage_class(api->host.core)
                            : json_string_value(field_at(stored, "spec.storageClassName"));
     if (name != NULL && model_claim_lacks_class(json))
-        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
-                                  json_string(name));
+        model_spec_set(json, "storageClassName", json_string(name));
     hide_class(json, stored);
 }
 
@@ -102,13 +99,12 @@ static void keep_provisioner(json_t *json, const json_t *stored)
 
 /* ---- Bindings */
 
-bool binding_find(struct api *api, const struct store_object *pvc, struct model_binding *ret_binding)
+bool binding_find(struct api *api, const struct store_object *pvc,
+                  struct model_binding *ret_binding)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     return model_binding_key(pvc->key, pvc->uid, key) &&
-           core_object(api->host.core, key, &object) &&
-           model_binding_read(object.body, ret_binding);
+           MODEL_BINDING_OF(core_get(api->host.core, key), ret_binding);
 }
 
 /* Gets the name of the volume that the PVC is bound to or has reserved. */
@@ -116,28 +112,23 @@ static bool find_volume_name(struct api *api, const struct store_object *pvc,
                              char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    return ((model_binding_key(pvc->key, pvc->uid, key) &&
-             core_object(api->host.core, key, &object)) ||
-            (model_reservation_key(pvc->key, pvc->uid, key) &&
-             core_object(api->host.core, key, &object))) &&
-           model_binding_read_volume(object.body, ret_name);
+    const struct store_object *object =
+        model_binding_key(pvc->key, pvc->uid, key) ? core_get(api->host.core, key) : NULL;
+    if (object == NULL && model_reservation_key(pvc->key, pvc->uid, key))
+        object = core_get(api->host.core, key);
+    return model_binding_read_volume(KUBE_OF(volume_binding, object), ret_name);
 }
 
-/* Returns a new reference to the PersistentVolume with this name, or NULL. */
-static json_t *read_volume(struct api *api, const char *name)
+static const struct kube_persistent_volume *read_volume(struct api *api, const char *name)
 {
-    struct store_object object;
-    return lookup_object(api->host.core, &model_kind_persistentvolume, "", name, &object)
-               ? present_body(api, &object)
-               : NULL;
+    return KUBE_OF(persistent_volume,
+                   lookup_get(api->host.core, &model_kind_persistentvolume, "", name));
 }
 
 /* Returns true for a volume that Shoal has not provisioned. */
-static bool is_user_defined(const json_t *volume)
+static bool is_user_defined(const struct kube_persistent_volume *volume)
 {
-    return volume != NULL &&
-           (field_at(volume, "spec.csi") == NULL || model_volume_is_external(volume));
+    return volume->is_set && (!volume->spec->csi->is_set || model_volume_is_external(volume));
 }
 
 void pvc_enrich(struct api *api, const struct store_object *object, json_t *json)
@@ -146,23 +137,24 @@ void pvc_enrich(struct api *api, const struct store_object *object, json_t *json
     add_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
     show_class(json);
     if (find_volume_name(api, object, volume))
-        (void)json_object_set_new(json_object_get(json, "spec"), "volumeName", json_string(volume));
+        model_spec_set(json, "volumeName", json_string(volume));
 }
 
 /* Removes the values that `pvc_enrich` added, if the client only sent them back. */
 bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    struct store_object pvc;
     char volume[MODEL_NAME_CHARS_MAX + 1];
-    bool exists = path->name != NULL &&
-                  lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
-                                path->namespace_name, path->name, &pvc);
-    json_auto_t *stored = exists ? present_body(request->api, &pvc) : NULL;
+    const struct store_object *pvc =
+        path->name != NULL ? lookup_get(request->api->host.core, &model_kind_persistentvolumeclaim,
+                                        path->namespace_name, path->name)
+                           : NULL;
+    const bool exists = pvc != NULL;
+    json_auto_t *stored = exists ? present_body(request->api, pvc) : NULL;
     choose_class(request->api, json, stored);
     keep_provisioner(json, stored);
-    if (!exists || !model_deletion_of(pvc.body).protects)
+    if (!exists || !model_deletion_of(pvc->body).protects)
         remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
-    if (exists && find_volume_name(request->api, &pvc, volume) &&
+    if (exists && find_volume_name(request->api, pvc, volume) &&
         strcmp(field_text(json, "spec.volumeName"), volume) == 0)
         restore_stored(json, stored, "volumeName");
     return true;
@@ -170,45 +162,40 @@ bool pvc_choose(struct api_request *request, const struct resource_path *path, j
 
 /* ---- Sizes */
 
-static uint64_t storage_bytes(const json_t *quantity)
+static uint64_t requested_bytes(const struct kube_persistent_volume_claim *pvc)
 {
-    uint64_t size_bytes = 0;
-    (void)model_quantity_parse_whole(json_text(quantity), &size_bytes);
-    return size_bytes;
+    return model_storage_bytes(&pvc->spec->resources->requests);
 }
 
-static uint64_t requested_bytes(struct bytes pvc)
+static const struct kube_storage_class *
+class_of_claim(struct api *api, const struct kube_persistent_volume_claim *pvc)
 {
-    json_auto_t *json = model_body_parse(pvc);
-    return storage_bytes(field_at(json, "spec.resources.requests.storage"));
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    return KUBE_OF(storage_class,
+                   model_claim_class_key(pvc, key) ? core_get(api->host.core, key) : NULL);
 }
 
 /* A class that is not stored stands for the built-in one, if Shoal has provisioned the volume. */
 static bool allows_expansion(struct api *api, const struct store_object *pvc, const char *name)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object class;
-    if (model_claim_class_key(pvc->body, key) && core_object(api->host.core, key, &class))
-        return model_class_decode(class.body).allows_expansion;
-    json_auto_t *volume = read_volume(api, name);
-    return !is_user_defined(volume);
+    const struct kube_storage_class *class =
+        class_of_claim(api, KUBE_OF(persistent_volume_claim, pvc));
+    return class->is_set ? model_class_decode(class).allows_expansion
+                         : !is_user_defined(read_volume(api, name));
 }
 
 /* Warns about the settings that the PVC's class does not apply. */
-static void warn_of_class(struct api_request *request, struct bytes body)
+static void warn_of_class(struct api_request *request,
+                          const struct kube_persistent_volume_claim *pvc)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object class;
     struct model_volume_policy policy;
-    const bool is_external = model_claim_class_key(body, key) &&
-                             core_object(request->api->host.core, key, &class) &&
-                             model_class_decode(class.body).is_external;
-    model_volume_policy_decode(body, (struct bytes){.data = NULL}, &policy);
+    const bool is_external = model_class_decode(class_of_claim(request->api, pvc)).is_external;
+    model_volume_policy_decode(pvc, &kube_storage_class_unset, &policy);
     if (is_external && (policy.replicas > 0 || policy.has_snapshot_schedule ||
                         (policy.sets_backup && policy.backs_up)))
         respond_warning(request, "Shoal makes no replicas, snapshots or backups of the volumes of "
                                  "a CSI driver");
-    if (!is_external && model_json_contains(body, "\"volumeAttributesClassName\":", 1))
+    if (!is_external && pvc->spec->has_volume_attributes_class_name)
         respond_warning(request, "spec.volumeAttributesClassName: ignored, unless the volume "
                                  "belongs to a CSI driver");
 }
@@ -217,12 +204,13 @@ bool pvc_admit(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     char key[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
-    struct store_object pvc;
-    warn_of_class(request, body);
-    if (!core_object(request->api->host.core, model_key_format(&object->key, key), &pvc) ||
-        !find_volume_name(request->api, &pvc, volume) ||
-        requested_bytes(body) <= requested_bytes(pvc.body) ||
-        allows_expansion(request->api, &pvc, volume))
+    KUBE_LOCAL(persistent_volume_claim, wanted, body);
+    const struct store_object *pvc =
+        core_get(request->api->host.core, model_key_format(&object->key, key));
+    warn_of_class(request, wanted);
+    if (pvc == NULL || !find_volume_name(request->api, pvc, volume) ||
+        requested_bytes(wanted) <= requested_bytes(KUBE_OF(persistent_volume_claim, pvc)) ||
+        allows_expansion(request->api, pvc, volume))
         return true;
     respond_failure(request, 403, "Forbidden", NULL,
                     "persistentvolumeclaims \"%s\" is forbidden: only dynamically provisioned pvc "
@@ -233,16 +221,19 @@ bool pvc_admit(struct api_request *request, const struct model_object *object)
 }
 
 /* A provisioned volume has the requested size at once, unless its node reports less. */
-static json_t *capacity_of(const json_t *pvc, const json_t *volume)
+static const char *capacity_of(const struct kube_persistent_volume_claim *pvc,
+                               const struct kube_persistent_volume *volume)
 {
-    json_t *requested = field_at(pvc, "spec.resources.requests.storage");
-    json_t *capacity = field_at(volume, "spec.capacity.storage");
-    json_t *provided = model_volume_capacity(volume);
-    if (storage_bytes(provided) > 0 && storage_bytes(provided) < storage_bytes(requested))
+    const struct model_pairs *capacity = &volume->spec->capacity;
+    const char *provided =
+        model_pairs_text(&volume->metadata->annotations, MODEL_ANNOTATION_CAPACITY);
+    uint64_t provided_bytes = 0;
+    (void)model_quantity_parse_whole(provided, &provided_bytes);
+    if (provided_bytes > 0 && provided_bytes < requested_bytes(pvc))
         return provided;
-    return is_user_defined(volume) || storage_bytes(capacity) > storage_bytes(requested)
-               ? capacity
-               : requested;
+    const bool has_own =
+        is_user_defined(volume) || model_storage_bytes(capacity) > requested_bytes(pvc);
+    return model_pairs_get(has_own ? capacity : &pvc->spec->resources->requests, "storage");
 }
 
 /* ---- The status of PVCs */
@@ -274,74 +265,61 @@ json_t *pvc_status(struct api *api, const struct store_object *object)
     char name[MODEL_NAME_CHARS_MAX + 1];
     if (!find_volume_name(api, object, name))
         return json_pack("{s:s}", "phase", "Pending");
-    json_auto_t *json = present_body(api, object);
-    json_auto_t *volume = read_volume(api, name);
+    const struct kube_persistent_volume_claim *pvc = KUBE_OF(persistent_volume_claim, object);
+    const struct kube_persistent_volume *volume = read_volume(api, name);
     json_t *placement = placement_status(api, object);
     if (model_volume_is_external(volume))
-        (void)json_object_set(placement, "driver", field_at(volume, "spec.csi.driver"));
-    return json_pack("{s:s, s:O*, s:{s:O*}, s:O*, s:o}", "phase", "Bound", "accessModes",
-                     field_at(is_user_defined(volume) ? volume : json, "spec.accessModes"),
-                     "capacity", "storage", capacity_of(json, volume),
-                     "currentVolumeAttributesClassName",
-                     field_at(volume, "spec.volumeAttributesClassName"), "shoal", placement);
+        (void)json_object_set_new(placement, "driver", json_string(volume->spec->csi->driver));
+    return json_pack(
+        "{s:s, s:o*, s:{s:s*}, s:s*, s:o}", "phase", "Bound", "accessModes",
+        model_access_modes_encode(is_user_defined(volume) ? volume->spec->access_modes
+                                                          : pvc->spec->access_modes),
+        "capacity", "storage", capacity_of(pvc, volume), "currentVolumeAttributesClassName",
+        volume->spec->has_volume_attributes_class_name ? volume->spec->volume_attributes_class_name
+                                                       : NULL,
+        "shoal", placement);
 }
 
 /* ---- PersistentVolumes */
 
-struct holder_search {
-    const struct core *core;
-    const char *volume;
-    bool found;
-    struct store_object binding;
-};
-
-static bool is_lapsed_reservation(const struct holder_search *search,
-                                  const struct store_object *object)
+static bool is_lapsed_reservation(struct api *api, const struct store_object *object)
 {
     struct model_binding binding;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    struct store_object pvc, pv;
-    return !model_binding_read(object->body, &binding) &&
-           model_owners_of(object->body, owners) > 0 &&
-           core_object(search->core, owners[0].key, &pvc) &&
-           lookup_object(search->core, &model_kind_persistentvolume, "", search->volume, &pv) &&
-           !model_reservation_holds(pv.body, pvc.body, pvc.key, pvc.uid);
-}
-
-static bool note_holder(void *context, const struct store_object *object)
-{
-    struct holder_search *search = context;
-    char volume[MODEL_NAME_CHARS_MAX + 1];
-    search->found = model_binding_read_volume(object->body, volume) &&
-                    strcmp(volume, search->volume) == 0 && !is_lapsed_reservation(search, object);
-    search->binding = *object;
-    return !search->found;
+    if (MODEL_BINDING_OF(object, &binding) || model_owners_of(object->body, owners) == 0)
+        return false;
+    const struct store_object *pvc = core_get(api->host.core, owners[0].key);
+    const struct kube_persistent_volume *pv =
+        read_volume(api, KUBE_OF(volume_binding, object)->spec->volume);
+    return pvc != NULL && pv->is_set &&
+           !model_reservation_holds(pv, KUBE_OF(persistent_volume_claim, pvc), pvc->key, pvc->uid);
 }
 
 /* Finds a binding or a reservation that refers to this user-created volume. O(bindings). */
-static bool find_holder(struct api *api, const json_t *volume, struct store_object *ret_binding)
+static const struct store_object *find_holder(struct api *api,
+                                              const struct kube_persistent_volume *volume)
 {
-    struct holder_search search = {.core = api->host.core,
-                                   .volume = field_text(volume, "metadata.name")};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    core_each_object(api->host.core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
-                     note_holder, &search);
-    *ret_binding = search.binding;
-    return search.found;
+    CORE_OBJECTS_FOREACH (object, api->host.core,
+                          model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+        if (strcmp(KUBE_OF(volume_binding, object)->spec->volume, volume->metadata->name) == 0 &&
+            !is_lapsed_reservation(api, object))
+            return object;
+    return NULL;
 }
 
 /* Returns a new claimRef for a user-defined volume that is bound, or NULL. It is not stored,
  * because the volume passes on to the namespace's next PVC. */
-static json_t *claim_ref_of(struct api *api, const json_t *volume)
+static json_t *claim_ref_of(struct api *api, const struct kube_persistent_volume *volume)
 {
-    struct store_object binding;
     struct model_owner owners[MODEL_OWNERS_MAX];
     struct model_key key;
     char uid[MODEL_UID_TEXT_BYTES];
-    if (model_volume_is_external(volume) && field_at(volume, "spec.claimRef.uid") != NULL)
+    if (model_volume_is_external(volume) && volume->spec->claim_ref->uid[0] != '\0')
         return NULL;
-    if (!is_user_defined(volume) || !find_holder(api, volume, &binding) ||
-        model_owners_of(binding.body, owners) == 0 || !model_key_parse(owners[0].key, &key))
+    const struct store_object *binding = is_user_defined(volume) ? find_holder(api, volume) : NULL;
+    if (binding == NULL || model_owners_of(binding->body, owners) == 0 ||
+        !model_key_parse(owners[0].key, &key))
         return NULL;
     return json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion", "v1", "kind",
                      model_kind_persistentvolumeclaim.name, "name", key.name, "namespace",
@@ -350,29 +328,25 @@ static json_t *claim_ref_of(struct api *api, const json_t *volume)
 
 void volume_enrich(struct api *api, const struct store_object *object, json_t *json)
 {
-    json_t *claim_ref = claim_ref_of(api, json);
-    (void)object;
+    json_t *claim_ref = claim_ref_of(api, KUBE_OF(persistent_volume, object));
     add_protection(json, MODEL_FINALIZER_PV_PROTECTION);
     if (claim_ref != NULL)
-        (void)json_object_set_new(json_object_get(json, "spec"), "claimRef", claim_ref);
-    if (!is_user_defined(json))
+        model_spec_set(json, "claimRef", claim_ref);
+    if (!is_user_defined(KUBE_OF(persistent_volume, object)))
         show_class(json);
 }
 
-bool volume_find_pvc(const struct core *core, const json_t *volume, struct store_object *ret_pvc)
+const struct store_object *volume_find_pvc(const struct core *core,
+                                           const struct kube_persistent_volume *volume)
 {
+    const struct kube_object_reference *claim = volume->spec->claim_ref;
+    const struct store_object *pvc =
+        lookup_get(core, &model_kind_persistentvolumeclaim, claim->namespace_name, claim->name);
     uint8_t uid[16];
-    return lookup_object(core, &model_kind_persistentvolumeclaim,
-                         field_text(volume, "spec.claimRef.namespace"),
-                         field_text(volume, "spec.claimRef.name"), ret_pvc) &&
-           model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
-           memcmp(ret_pvc->uid, uid, sizeof(uid)) == 0;
-}
-
-static bool has_pvc(struct api *api, const json_t *volume)
-{
-    struct store_object pvc;
-    return volume_find_pvc(api->host.core, volume, &pvc);
+    return pvc != NULL && model_uid_parse(claim->uid, uid) &&
+                   memcmp(pvc->uid, uid, sizeof(uid)) == 0
+               ? pvc
+               : NULL;
 }
 
 /* Only the agents change a pin. A manifest that is applied again must not drop it, or bring back an
@@ -397,41 +371,49 @@ static void keep_pin(struct api_request *request, json_t *json, const json_t *st
 /* Removes the values that `volume_enrich` added, if the client only sent them back. */
 bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    json_auto_t *stored = path->name != NULL ? read_volume(request->api, path->name) : NULL;
-    json_auto_t *shown = claim_ref_of(request->api, stored);
-    if (!model_volume_is_external(stored) ||
-        field_at(stored, "metadata.deletionTimestamp") == NULL || !has_pvc(request->api, stored))
+    const struct store_object *object =
+        path->name != NULL
+            ? lookup_get(request->api->host.core, &model_kind_persistentvolume, "", path->name)
+            : NULL;
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, object);
+    json_auto_t *stored = object != NULL ? present_body(request->api, object) : NULL;
+    json_auto_t *shown = claim_ref_of(request->api, volume);
+    KUBE_LOCAL_TREE(persistent_volume, wanted, json);
+    if (!model_volume_is_external(volume) ||
+        field_at(stored, "metadata.deletionTimestamp") == NULL ||
+        volume_find_pvc(request->api->host.core, volume) == NULL)
         remove_protection(json, MODEL_FINALIZER_PV_PROTECTION);
     if (json_equal(shown, field_at(json, "spec.claimRef")))
         restore_stored(json, stored, "claimRef");
-    if (!is_user_defined(json))
+    if (!is_user_defined(wanted))
         hide_class(json, stored);
     keep_pin(request, json, stored);
     return true;
 }
 
 /* A provisioner deletes a Released volume's data, so a missing PVC is not enough for that. */
-static bool is_released(struct api *api, const json_t *volume)
+static bool is_released(struct api *api, const struct kube_persistent_volume *volume)
 {
-    const char *policy = field_text(volume, "spec.persistentVolumeReclaimPolicy");
-    return model_volume_is_external(volume) && strcmp(policy, "Retain") != 0
+    return model_volume_is_external(volume) &&
+                   (volume->spec->persistent_volume_reclaim_policy != KUBE_RECLAIM_RETAIN ||
+                    volume->invalid_field != NULL)
                ? model_volume_is_released(volume)
-               : !has_pvc(api, volume);
+               : volume_find_pvc(api->host.core, volume) == NULL;
 }
 
 json_t *volume_status(struct api *api, const struct store_object *object)
 {
-    json_auto_t *json = present_body(api, object);
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, object);
     const char *phase = "Available";
-    struct store_object binding;
+    const struct store_object *binding = NULL;
     wall_ms_t since_wall_ms = object->created_wall_ms;
-    if (field_text(json, "spec.claimRef.uid")[0] != '\0') {
-        phase = is_released(api, json) ? "Released" : "Bound";
+    if (volume->spec->claim_ref->uid[0] != '\0') {
+        phase = is_released(api, volume) ? "Released" : "Bound";
         since_wall_ms =
             object->version.hlc >> 16; /* The write that set claimRef, or a later one. */
-    } else if (find_holder(api, json, &binding)) {
+    } else if ((binding = find_holder(api, volume)) != NULL) {
         phase = "Bound";
-        since_wall_ms = binding.created_wall_ms;
+        since_wall_ms = binding->created_wall_ms;
     }
     return json_pack("{s:s, s:o}", "phase", phase, "lastPhaseTransitionTime",
                      present_time(since_wall_ms));

@@ -6,8 +6,8 @@
 
 #include "base/utf8.h"
 #include "encoding/json/json.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/units/timestamp.h"
 
@@ -22,12 +22,11 @@ static const char *format_id(uint64_t id, char text[static ID_TEXT_BYTES])
     return text;
 }
 
-/* Returns 0 if `json` is not an ID. */
-static uint64_t parse_id(const json_t *json)
+/* Returns 0 if `text` is not an ID. */
+static uint64_t parse_id(const char *text)
 {
-    const char *text = json_string_value(json);
     uint64_t id = 0;
-    return text != NULL && text[model_node_id_parse(text, SIZE_MAX, &id)] == '\0' ? id : 0;
+    return text[model_node_id_parse(text, SIZE_MAX, &id)] == '\0' ? id : 0;
 }
 
 /* Names start with the PVC's UID, because its name may leave no space for a suffix. */
@@ -104,14 +103,14 @@ json_t *model_failover_encode(const struct model_failover *failover)
     return json;
 }
 
-struct model_failover model_failover_decode(const json_t *json)
+struct model_failover model_failover_decode(const struct kube_volume_failover *record)
 {
-    const int64_t lost_ms = field_number(json, "lostMs", -1);
-    return (struct model_failover){.epoch = (uint32_t)field_number(json, "epoch", 0),
-                                   .wall_ms = (wall_ms_t)field_number(json, "timeMs", 0),
+    const int64_t lost_ms = record->has_lost_ms ? record->lost_ms : -1;
+    return (struct model_failover){.epoch = (uint32_t)record->epoch,
+                                   .wall_ms = (wall_ms_t)record->time_ms,
                                    .lost_ms = lost_ms < 0 ? MODEL_LOST_UNKNOWN : (uint64_t)lost_ms,
-                                   .since_wall_ms = (wall_ms_t)field_number(json, "sinceMs", 0),
-                                   .undoes_replacement = field_true(json, "undoesReplacement")};
+                                   .since_wall_ms = (wall_ms_t)record->since_ms,
+                                   .undoes_replacement = record->undoes_replacement};
 }
 
 static json_t *encode_promoted(const struct model_promoted *promoted)
@@ -124,14 +123,13 @@ static json_t *encode_promoted(const struct model_promoted *promoted)
                      (json_int_t)promoted->instant_wall_ms);
 }
 
-static struct model_promoted decode_promoted(const json_t *json)
+static struct model_promoted decode_promoted(const struct kube_volume_promotion *record)
 {
-    return (struct model_promoted){
-        .source = parse_id(json_object_get(json, "from")),
-        .digest = parse_id(json_object_get(json, "digest")),
-        .metadata_digest = parse_id(json_object_get(json, "metadataDigest")),
-        .epoch = (uint32_t)field_number(json, "epoch", 0),
-        .instant_wall_ms = (wall_ms_t)field_number(json, "instantMs", 0)};
+    return (struct model_promoted){.source = parse_id(record->from),
+                                   .digest = parse_id(record->digest),
+                                   .metadata_digest = parse_id(record->metadata_digest),
+                                   .epoch = (uint32_t)record->epoch,
+                                   .instant_wall_ms = (wall_ms_t)record->instant_ms};
 }
 
 json_t *model_replica_encode(const struct model_replica *replica)
@@ -157,47 +155,43 @@ json_t *model_replica_encode(const struct model_replica *replica)
     return json;
 }
 
-bool model_replication_read(struct bytes canonical, struct model_replication *ret_replication)
+bool model_replication_decode(const struct kube_volume_replication_spec *spec,
+                              struct model_replication *ret_replication)
 {
-    json_auto_t *json = model_body_parse(canonical);
-    const json_t *spec = json_object_get(json, "spec"), *nodes = json_object_get(spec, "nodes");
+    char id[ID_TEXT_BYTES];
     *ret_replication = (struct model_replication){
-        .node = parse_id(json_object_get(spec, "node")),
-        .epoch = (uint32_t)field_number(spec, "epoch", 0),
-        .replicas = (uint32_t)field_number(spec, "replicas", 0),
-        .interval_ms = (uint32_t)field_number(spec, "intervalMs", 0),
-        .fails_over = strcmp(field_text(spec, "failover"), "automatic") == 0,
-        .group = parse_id(json_object_get(spec, "group")),
-        .idle_id = (uint32_t)field_number(spec, "idle", 0),
+        .node = parse_id(spec->node),
+        .epoch = (uint32_t)spec->epoch,
+        .replicas = (uint32_t)spec->replicas,
+        .interval_ms = (uint32_t)spec->interval_ms,
+        .fails_over = strcmp(spec->failover, "automatic") == 0,
+        .group = parse_id(spec->group),
+        .idle_id = (uint32_t)spec->idle,
     };
-    for (size_t i = 0; i < json_array_size(nodes) && i < MODEL_REPLICA_NODES_MAX; i++)
-        ret_replication->nodes[ret_replication->nodes_count++] = parse_id(json_array_get(nodes, i));
-    (void)snprintf(ret_replication->problem, sizeof(ret_replication->problem), "%s",
-                   field_text(spec, "problem"));
+    for (size_t i = 0; i < spec->nodes.count && i < MODEL_REPLICA_NODES_MAX; i++)
+        ret_replication->nodes[ret_replication->nodes_count++] =
+            slice_text(spec->nodes.items[i], id, sizeof(id)) ? parse_id(id) : 0;
+    (void)snprintf(ret_replication->problem, sizeof(ret_replication->problem), "%s", spec->problem);
     return ret_replication->node != 0 && ret_replication->interval_ms != 0;
 }
 
-bool model_replica_read(struct bytes canonical, struct model_replica *ret_replica)
+bool model_replica_decode(const struct kube_volume_replica_spec *spec,
+                          struct model_replica *ret_replica)
 {
-    json_auto_t *json = model_body_parse(canonical);
-    const json_t *spec = json_object_get(json, "spec");
     *ret_replica = (struct model_replica){
-        .node = parse_id(json_object_get(spec, "node")),
-        .instant_wall_ms = (wall_ms_t)field_number(spec, "instantMs", 0),
-        .epoch = (uint32_t)field_number(spec, "epoch", 0),
-        .is_full = field_true(spec, "full"),
-        .idle_id = (uint32_t)field_number(spec, "idle", 0),
-        .orphan_revision = (uint32_t)field_number(spec, "orphanRevision", 0),
-        .source = {.node = parse_id(json_object_get(spec, "source")),
-                   .revision = (uint32_t)field_number(spec, "sourceRevision", 0)},
-        .failover = model_failover_decode(json_object_get(spec, "failover")),
+        .node = parse_id(spec->node),
+        .instant_wall_ms = (wall_ms_t)spec->instant_ms,
+        .epoch = (uint32_t)spec->epoch,
+        .is_full = spec->full,
+        .idle_id = (uint32_t)spec->idle,
+        .orphan_revision = (uint32_t)spec->orphan_revision,
+        .source = {.node = parse_id(spec->source), .revision = (uint32_t)spec->source_revision},
+        .failover = model_failover_decode(spec->failover),
     };
-    ret_replica->failover.promoted = decode_promoted(json_object_get(spec, "promoted"));
-    (void)snprintf(ret_replica->withheld, sizeof(ret_replica->withheld), "%s",
-                   field_text(spec, "withheld"));
-    (void)snprintf(ret_replica->node_name, sizeof(ret_replica->node_name), "%s",
-                   field_text(spec, "nodeName"));
-    (void)snprintf(ret_replica->error, sizeof(ret_replica->error), "%s", field_text(spec, "error"));
+    ret_replica->failover.promoted = decode_promoted(spec->promoted);
+    (void)snprintf(ret_replica->withheld, sizeof(ret_replica->withheld), "%s", spec->withheld);
+    (void)snprintf(ret_replica->node_name, sizeof(ret_replica->node_name), "%s", spec->node_name);
+    (void)snprintf(ret_replica->error, sizeof(ret_replica->error), "%s", spec->error);
     return ret_replica->node != 0;
 }
 

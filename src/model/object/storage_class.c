@@ -2,9 +2,7 @@
 
 #include <string.h>
 
-#include "base/bytes.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/volume.h"
 
 #define ANNOTATION_DEFAULT_CLASS_BETA "storageclass.beta.kubernetes.io/is-default-class"
@@ -15,25 +13,22 @@ bool model_provisioner_is_external(const char *provisioner)
            model_driver_is_external(provisioner);
 }
 
-struct model_class model_class_decode(struct bytes class)
+struct model_class model_class_decode(const struct kube_storage_class *class)
 {
-    char provisioner[MODEL_DRIVER_CHARS_MAX + 1];
-    (void)slice_text(slice_member(class, "provisioner"), provisioner, sizeof(provisioner));
     return (struct model_class){
-        .is_external = model_provisioner_is_external(provisioner),
-        .is_immediate = !bytes_equal_string(slice_member(class, "volumeBindingMode"),
-                                            "\"WaitForFirstConsumer\""),
-        .provisions = !bytes_equal_string(slice_member(class, "provisioner"),
-                                          "\"kubernetes.io/no-provisioner\""),
-        .allows_expansion = bytes_equal_string(slice_member(class, "allowVolumeExpansion"), "true"),
+        .is_external = strlen(class->provisioner) <= MODEL_DRIVER_CHARS_MAX &&
+                       model_provisioner_is_external(class->provisioner),
+        .is_immediate = class->volume_binding_mode != KUBE_BINDING_MODE_WAIT_FOR_FIRST_CONSUMER,
+        .provisions = strcmp(class->provisioner, "kubernetes.io/no-provisioner") != 0,
+        .allows_expansion = class->allow_volume_expansion,
     };
 }
 
-bool model_class_is_default(struct bytes class)
+bool model_class_is_default(const struct kube_storage_class *class)
 {
-    return bytes_equal_string(slice_annotation(class, MODEL_ANNOTATION_DEFAULT_CLASS),
-                              "\"true\"") ||
-           bytes_equal_string(slice_annotation(class, ANNOTATION_DEFAULT_CLASS_BETA), "\"true\"");
+    const struct model_pairs *annotations = &class->metadata->annotations;
+    return strcmp(model_pairs_text(annotations, MODEL_ANNOTATION_DEFAULT_CLASS), "true") == 0 ||
+           strcmp(model_pairs_text(annotations, ANNOTATION_DEFAULT_CLASS_BETA), "true") == 0;
 }
 
 bool model_claim_lacks_class(const json_t *claim)

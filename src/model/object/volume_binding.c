@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/units/quantity.h"
 
@@ -42,17 +42,13 @@ bool model_reservation_key(const char *claim_key, const uint8_t claim_uid[static
     return true;
 }
 
-bool model_binding_read_volume(struct bytes canonical,
+bool model_binding_read_volume(const struct kube_volume_binding *binding,
                                char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
-    return slice_text(slice_member(slice_from_member(canonical, "spec"), "volume"), ret_name,
-                      MODEL_NAME_CHARS_MAX + 1);
-}
-
-bool model_binding_is_external(struct bytes canonical)
-{
-    return bytes_equal_string(slice_member(slice_from_member(canonical, "spec"), "external"),
-                              "true");
+    const struct kube_volume_binding_spec *spec = binding->spec;
+    const bool is_valid = spec->has_volume && strlen(spec->volume) <= MODEL_NAME_CHARS_MAX;
+    (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s", is_valid ? spec->volume : "");
+    return is_valid;
 }
 
 void model_binding_volume_name(const uint8_t claim_uid[static 16],
@@ -124,45 +120,37 @@ static bool parse_node(const char *text, uint64_t *ret_node)
     return text[model_node_id_parse(text, SIZE_MAX, ret_node)] == '\0' && *ret_node != 0;
 }
 
-bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
+bool model_binding_decode(const struct kube_volume_binding_spec *spec,
+                          struct model_binding *ret_binding)
 {
-    *ret_binding = (struct model_binding){.claim_created_wall_ms =
-                                              (wall_ms_t)field_number(spec, "claimCreated", 0),
-                                          .anywhere = field_true(spec, "anywhere")};
-    (void)snprintf(ret_binding->node_name, sizeof(ret_binding->node_name), "%s",
-                   field_text(spec, "nodeName"));
-    (void)snprintf(ret_binding->volume, sizeof(ret_binding->volume), "%s",
-                   field_text(spec, "volume"));
+    *ret_binding = (struct model_binding){.claim_created_wall_ms = (wall_ms_t)spec->claim_created,
+                                          .anywhere = spec->anywhere};
+    (void)snprintf(ret_binding->node_name, sizeof(ret_binding->node_name), "%s", spec->node_name);
+    (void)snprintf(ret_binding->volume, sizeof(ret_binding->volume), "%s", spec->volume);
     (void)snprintf(ret_binding->moving_to_name, sizeof(ret_binding->moving_to_name), "%s",
-                   field_text(spec, "movingToName"));
-    ret_binding->revision = (uint32_t)field_number(spec, "revision", 0);
-    ret_binding->epoch = (uint32_t)field_number(spec, "epoch", 0);
-    ret_binding->adopted_epoch = (uint32_t)field_number(spec, "adopted", 0);
-    ret_binding->restored_epoch = (uint32_t)field_number(spec, "restored", 0);
-    ret_binding->promoting = field_true(spec, "promoting");
-    ret_binding->is_external = field_true(spec, "external");
-    ret_binding->leased = field_true(spec, "leased");
-    if (!parse_node(field_text(spec, "movedFrom"), &ret_binding->moved_from) ||
-        !parse_node(field_text(spec, "movedDigest"), &ret_binding->moved_digest))
+                   spec->moving_to_name);
+    ret_binding->revision = (uint32_t)spec->revision;
+    ret_binding->epoch = (uint32_t)spec->epoch;
+    ret_binding->adopted_epoch = (uint32_t)spec->adopted;
+    ret_binding->restored_epoch = (uint32_t)spec->restored;
+    ret_binding->promoting = spec->promoting;
+    ret_binding->is_external = spec->external;
+    ret_binding->leased = spec->leased;
+    if (!parse_node(spec->moved_from, &ret_binding->moved_from) ||
+        !parse_node(spec->moved_digest, &ret_binding->moved_digest))
         ret_binding->moved_from = ret_binding->moved_digest = 0;
-    if (json_object_get(spec, "movingTo") != NULL &&
-        !parse_node(field_text(spec, "movingTo"), &ret_binding->moving_to))
+    /* A destination of the wrong type reads as missing, but must not pass for the end of a move. */
+    if (slice_member(spec->json, "movingTo").size_bytes > 0 &&
+        !parse_node(spec->moving_to, &ret_binding->moving_to))
         return false;
-    return ret_binding->volume[0] != '\0' &&
-           parse_node(field_text(spec, "node"), &ret_binding->node) &&
-           model_uid_parse(field_text(spec, "claim"), ret_binding->claim_uid);
+    return ret_binding->volume[0] != '\0' && parse_node(spec->node, &ret_binding->node) &&
+           model_uid_parse(spec->claim, ret_binding->claim_uid);
 }
 
 bool model_binding_parse(struct bytes text, struct model_binding *ret_binding)
 {
-    json_auto_t *json = text.size_bytes > 0 ? model_stored_parse(text.data, text.size_bytes) : NULL;
-    return model_binding_decode(json, ret_binding);
-}
-
-bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding)
-{
-    json_auto_t *json = model_body_parse(canonical);
-    return model_binding_decode(json_object_get(json, "spec"), ret_binding);
+    KUBE_LOCAL(volume_binding_spec, spec, text);
+    return model_binding_decode(spec, ret_binding);
 }
 
 bool model_binding_is_current(const struct model_binding *stored, const struct model_binding *known)
@@ -222,24 +210,15 @@ void model_cell_access_modes(const json_t *modes, struct model_cell *cell)
         }
 }
 
-json_t *model_volume_capacity(const json_t *volume)
-{
-    return json_object_get(field_at(volume, "metadata.annotations"), MODEL_ANNOTATION_CAPACITY);
-}
-
 bool model_volume_set_capacity(json_t *volume, uint64_t size_bytes)
 {
     char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
     json_t *metadata = json_object_get(volume, "metadata");
-    if (size_bytes == 0) {
-        json_t *annotations = json_object_get(metadata, "annotations");
-        const bool is_removed = json_object_del(annotations, MODEL_ANNOTATION_CAPACITY) == 0;
-        if (json_object_size(annotations) == 0)
-            (void)json_object_del(metadata, "annotations");
-        return is_removed;
-    }
+    if (size_bytes == 0)
+        return model_unannotate(volume, MODEL_ANNOTATION_CAPACITY);
     json_auto_t *size = json_string(model_quantity_format_whole(size_bytes, text));
-    if (json_equal(size, model_volume_capacity(volume)))
+    if (json_equal(size,
+                   json_object_get(field_at(metadata, "annotations"), MODEL_ANNOTATION_CAPACITY)))
         return false;
     (void)json_object_set(field_at(volume, "spec.capacity"), "storage", size);
     json_auto_t *patch = json_pack("{s:{s:O}}", "annotations", MODEL_ANNOTATION_CAPACITY, size);

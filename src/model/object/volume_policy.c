@@ -179,33 +179,29 @@ size_t model_check_volume_policy(struct model_checker *checker, const json_t *ma
 
 /* ---- Decoding */
 
-bool model_claim_class_key(struct bytes claim, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+bool model_claim_class_key(const struct kube_persistent_volume_claim *claim,
+                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     struct model_key key;
-    json_auto_t *json = model_body_parse(claim);
-    const char *name = field_text(json, "spec.storageClassName");
+    const char *name = claim->spec->storage_class_name;
     bool named = name[0] != '\0' && model_key_set(&key, MODEL_KIND_STORAGECLASS, "", name);
     if (named)
         (void)model_key_format(&key, ret_key);
     return named;
 }
 
-static void apply(struct bytes canonical, const char *path, struct model_volume_policy *policy)
+static void apply(const struct model_pairs *map, struct model_volume_policy *policy)
 {
-    json_auto_t *json = canonical.size_bytes > 0 ? model_body_parse(canonical) : NULL;
-    const json_t *map = field_at(json, path);
-    /* The PVC comes last, and so decides this. */
-    policy->is_for_compose =
-        json_object_get(field_at(json, "metadata.labels"), MODEL_LABEL_COMPOSE_PROJECT) != NULL;
     for (size_t i = 0; i < MODEL_COUNT(settings); i++) {
-        const char *text = json_string_value(json_object_get(map, settings[i].name));
+        const char *text = model_pairs_get(map, settings[i].name);
         struct error ignored = ERROR_INIT;
         if (text != NULL)
             (void)settings[i].parse(text, policy, &ignored);
     }
 }
 
-void model_volume_policy_decode(struct bytes claim, struct bytes class,
+void model_volume_policy_decode(const struct kube_persistent_volume_claim *claim,
+                                const struct kube_storage_class *class,
                                 struct model_volume_policy *ret_policy)
 {
     *ret_policy = (struct model_volume_policy){.replication_interval_ms = INTERVAL_MS_DEFAULT,
@@ -213,8 +209,10 @@ void model_volume_policy_decode(struct bytes claim, struct bytes class,
                                                .snapshot_keep = KEEP_DEFAULT,
                                                .freeze_ms_max = FREEZE_MS_DEFAULT,
                                                .backs_up = true};
-    apply(class, "parameters", ret_policy);
-    apply(claim, "metadata.annotations", ret_policy);
+    ret_policy->is_for_compose =
+        model_pairs_get(&claim->metadata->labels, MODEL_LABEL_COMPOSE_PROJECT) != NULL;
+    apply(&class->parameters, ret_policy);
+    apply(&claim->metadata->annotations, ret_policy);
     if (ret_policy->failover_age_ms_max == 0)
         ret_policy->failover_age_ms_max =
             FAILOVER_AGE_INTERVALS * ret_policy->replication_interval_ms;

@@ -65,9 +65,6 @@ void model_check_storage(struct model_checker *checker, const json_t *map,
                               MODEL_REASON_INVALID, "must be greater than zero, for example 10Gi");
 }
 
-const char *const model_access_modes[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
-                                          "ReadWriteOncePod", NULL};
-
 #define REASON_SNAPSHOTS                                                                           \
     "must be PersistentVolumeClaim: snapshots are ordinary claims, created with "                  \
     "`shoal volume snapshot CLAIM`"

@@ -13,7 +13,6 @@
 #define MODEL_AT(field_, reason_, message_) {MODEL_REASON_##reason_, (field_), (message_)}
 /* clang-format on */
 
-extern const char *const model_access_modes[]; /* NULL-terminated. */
 /* Checks the settings of a volume (model/object/volume_policy.h) in `map`, which holds annotations
  * or parameters. Returns how many of its keys are settings. */
 size_t model_check_volume_policy(struct model_checker *checker, const json_t *map,

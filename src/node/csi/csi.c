@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "csi_internal.h"
@@ -56,7 +57,7 @@ void csi_retry_note(struct csi *csi, struct csi_retry *retry, const struct error
         *retry = (struct csi_retry){.error = ERROR_INIT};
         return;
     }
-    retry->pause_ms = min_u64(max_u64(2 * retry->pause_ms, RETRY_MS_MIN), RETRY_MS_MAX);
+    retry->pause_ms = backoff_next_ms(retry->pause_ms, RETRY_MS_MIN, RETRY_MS_MAX);
     retry->at_ms = uv_now(csi->options.loop) + retry->pause_ms;
     if (strcmp(retry->error.message, error->message) != 0 && !csi->is_closing)
         csi->options.on_failure(csi->options.user, error);

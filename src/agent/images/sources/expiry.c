@@ -50,9 +50,8 @@ static void review_record(void *context, const struct model_source_copy *copy,
 static bool has_record(const struct agent *agent, const char *image)
 {
     char name[MODEL_SOURCE_NAME_BYTES], key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     source_copy_name(image, name);
-    return core_object(agent->core, model_source_copy_key(name, agent->identity.id, key), &object);
+    return core_get(agent->core, model_source_copy_key(name, agent->identity.id, key)) != NULL;
 }
 
 static void add_stale_downloads(struct agent *agent, struct image_strings *garbage)

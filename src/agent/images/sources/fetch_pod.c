@@ -22,6 +22,8 @@
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/kube/kubernetes.h"
 #include "model/object/owner.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
@@ -74,22 +76,16 @@ void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy)
     host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = key}, NULL, NULL);
 }
 
-static bool add_limit_range(void *items, const struct store_object *object)
-{
-    json_auto_t *range = model_body_parse(object->body);
-    (void)json_array_extend(items, field_at(range, "spec.limits"));
-    return true;
-}
-
 /* The pod requests as little as it may, because the pod that waits for it may have filled the node.
  */
 static json_t *fetch_pod_resources(const struct fetch_pod *pod)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     json_auto_t *items = json_array();
-    core_each_object(pod->agent->core,
-                     model_key_prefix(&model_kind_limitrange, pod->namespace_name, prefix),
-                     add_limit_range, items);
+    CORE_OBJECTS_FOREACH (range, pod->agent->core,
+                          model_key_prefix(&model_kind_limitrange, pod->namespace_name, prefix))
+        KUBE_FOREACH (item, KUBE_OF(limit_range, range)->spec->limits)
+            (void)json_array_append_new(items, slice_parse(item->json));
     return model_limitrange_least(items, LIMIT_CPU_MILLI, LIMIT_MEMORY_BYTES);
 }
 
@@ -97,10 +93,12 @@ static bool needs_user_namespace(const struct fetch_pod *pod)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct store_object namespace;
-    return model_key_set(&key, MODEL_KIND_NAMESPACE, "", pod->namespace_name) &&
-           core_object(pod->agent->core, model_key_format(&key, text), &namespace) &&
-           model_pod_security_of(namespace.body, "enforce").requires_user_namespace;
+    const struct store_object *namespace =
+        model_key_set(&key, MODEL_KIND_NAMESPACE, "", pod->namespace_name)
+            ? core_get(pod->agent->core, model_key_format(&key, text))
+            : NULL;
+    return namespace != NULL &&
+           model_pod_security_of(namespace->body, "enforce").requires_user_namespace;
 }
 
 /* The pod meets the restricted Pod Security Standard. */
@@ -152,11 +150,11 @@ static void prepare_pod(void *owner, void *context)
 }
 
 /* The builder joins the first container of exactly this pod. */
-static int note_created(struct fetch_pod *pod, const json_t *created, struct error *error)
+static int note_created(struct fetch_pod *pod, const json_t *response, struct error *error)
 {
-    if (json_array_size(field_at(created, "spec.containers")) == 1 &&
-        json_array_size(field_at(created, "spec.initContainers")) == 0 &&
-        model_uid_parse(field_text(created, "metadata.uid"), pod->uid))
+    KUBE_LOCAL_TREE(pod, created, response);
+    if (created->spec->containers.count == 1 && created->spec->init_containers.count == 0 &&
+        model_uid_parse(created->metadata->uid, pod->uid))
         return 0;
     return error_set(
         error, ERROR_UNSUPPORTED,

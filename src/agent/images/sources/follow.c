@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "cluster/peer_request.h"
@@ -121,7 +122,7 @@ int follower_read(struct follower *follower, struct image_tree_transfer *file, s
         if (monotonic_ms() > heard_ms + FOLLOW_STALL_MS_MAX)
             return error_prefix(error, "the node that has the data does not send it");
         (void)poll(NULL, 0, (int)pause_ms);
-        pause_ms = min_u64(2 * pause_ms, FOLLOW_PAUSE_MS_MAX);
+        pause_ms = backoff_next_ms(pause_ms, FOLLOW_PAUSE_MS_MIN, FOLLOW_PAUSE_MS_MAX);
         file->node = upstream;
     }
     return 0;

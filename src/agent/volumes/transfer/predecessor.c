@@ -129,23 +129,19 @@ static bool weigh_own_replica(void *context, const struct replica *replica)
     return true;
 }
 
-static bool note_peer_to_ask(void *context, const struct core_member *member)
-{
-    const struct predecessors *search = context;
-    const struct bytes name = member->record->name;
-    const bool is_up = member->status == CORE_MEMBER_ALIVE;
-    for (size_t i = 0; i < member->problems_count; i++)
-        if (!member->self && (is_up || member->listed) &&
-            problem_concerns(&member->problems[i], search->claim_key))
-            (void)json_object_setn_new(search->peers, (const char *)name.data, name.size_bytes,
-                                       json_integer(is_up ? (json_int_t)member->node : 0));
-    return true;
-}
-
-static void list_peers_to_ask(void *owner, void *search)
+static void list_peers_to_ask(void *owner, void *context)
 {
     const struct agent *agent = owner;
-    core_each_member(agent->core, note_peer_to_ask, search);
+    const struct predecessors *search = context;
+    CORE_MEMBERS_FOREACH (member, agent->core) {
+        const struct bytes name = member->record->name;
+        const bool is_up = member->status == CORE_MEMBER_ALIVE;
+        for (size_t i = 0; i < member->problems_count; i++)
+            if (!member->self && (is_up || member->listed) &&
+                problem_concerns(&member->problems[i], search->claim_key))
+                (void)json_object_setn_new(search->peers, (const char *)name.data, name.size_bytes,
+                                           json_integer(is_up ? (json_int_t)member->node : 0));
+    }
 }
 
 /* The field is absent from replicas, and from volumes that the peer has not assessed. */

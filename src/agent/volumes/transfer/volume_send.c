@@ -95,34 +95,20 @@ int volume_send_open(void *context, const char *claim, uint64_t to, uint32_t rev
 
 /* ---- After the move */
 
-struct proof {
-    const char *volume;
-    struct model_binding binding;
-    size_t count; /* Number of bindings that name the volume. */
-};
-
-static bool find_binding(void *context, const struct store_object *object)
-{
-    struct proof *proof = context;
-    struct model_binding binding;
-    if (memmem(object->body.data, object->body.size_bytes, proof->volume, strlen(proof->volume)) !=
-            NULL &&
-        model_binding_read(object->body, &binding) && strcmp(binding.volume, proof->volume) == 0) {
-        proof->binding = binding;
-        proof->count++;
-    }
-    return true;
-}
-
 bool volume_send_has_moved(const struct agent *agent, const char *volume)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct volume_receipt receipt;
-    struct proof proof = {.volume = volume};
+    struct model_binding binding, proof = {.node = 0};
+    size_t count = 0; /* Of the bindings that name the volume. */
     if (!volume_receipt_read(agent->options->data_dir, volume, &receipt))
         return false;
-    core_each_object(agent->core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
-                     find_binding, &proof);
-    return proof.count == 1 && model_binding_confirms_move(&proof.binding, agent->identity.id,
-                                                           receipt.revision, receipt.digest);
+    CORE_OBJECTS_FOREACH (object, agent->core,
+                          model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+        if (MODEL_BINDING_OF(object, &binding) && strcmp(binding.volume, volume) == 0) {
+            proof = binding;
+            count++;
+        }
+    return count == 1 && model_binding_confirms_move(&proof, agent->identity.id, receipt.revision,
+                                                     receipt.digest);
 }

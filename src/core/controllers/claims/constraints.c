@@ -11,7 +11,6 @@
 #include "control_internal.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
-#include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "model/object/replication.h"
 #include "model/object/storage_class.h"
@@ -39,7 +38,7 @@ bool volumes_binding(const struct control_view *view, const struct store_object 
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *binding =
         model_binding_key(pvc->key, pvc->uid, key) ? store_object(view->store, key) : NULL;
-    return binding != NULL && model_binding_read(binding->body, ret_binding);
+    return binding != NULL && MODEL_BINDING_OF(binding, ret_binding);
 }
 
 __attribute__((format(printf, 2, 3))) static void forbid(struct volume_constraints *place,
@@ -55,8 +54,8 @@ __attribute__((format(printf, 2, 3))) static void forbid(struct volume_constrain
 /* Restricts the pod to the nodes that a PersistentVolume or a StorageClass allows. Accepts NULL. */
 static void note_topology(const struct store_object *object, struct volume_constraints *place)
 {
-    if (object == NULL || (!model_json_contains(object->body, "\"nodeAffinity\"", 5) &&
-                           !model_json_contains(object->body, "\"allowedTopologies\"", 8)))
+    if (!KUBE_OF(persistent_volume, object)->spec->node_affinity->is_set &&
+        KUBE_OF(storage_class, object)->allowed_topologies.count == 0)
         return;
     for (size_t i = 0; i < place->topologies_count; i++)
         if (place->topologies[i] == object)
@@ -102,7 +101,7 @@ static void note_external(const struct control_view *view, const struct store_ob
 {
     const struct store_object *class = control_class_of(view->store, pvc);
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
-    if (driver_of(class, driver) && model_class_decode(class->body).is_immediate)
+    if (driver_of(class, driver) && model_class_decode(KUBE_OF(storage_class, class)).is_immediate)
         forbid(place, "claim \"%.60s\" waits for CSI driver %s to provision its volume",
                strrchr(pvc->key, '/') + 1, driver);
     note_topology(class, place);
@@ -347,19 +346,17 @@ bool volumes_pin_pod(const struct control_view *view, const struct model_workloa
 }
 
 struct replica_search {
-    const struct control_view *view;
     /* The newest replica, the one that is withheld, and the newest orphaned volume. */
     struct model_replica newest, withheld, orphan;
     struct model_copy_choice replicas, volumes;
 };
 
-static bool note_replica(void *context, const struct store_object *object)
+static void note_replica(const struct control_view *view, struct replica_search *search,
+                         const struct store_object *object)
 {
-    struct replica_search *search = context;
     struct model_replica replica;
-    if (!model_replica_read(object->body, &replica) ||
-        member_of(search->view, replica.node) == NULL)
-        return true;
+    if (!MODEL_REPLICA_OF(object, &replica) || member_of(view, replica.node) == NULL)
+        return;
     const struct model_copy copy = {.epoch = replica.epoch,
                                     .position = replica.instant_wall_ms,
                                     .is_usable = replica.instant_wall_ms != 0};
@@ -370,7 +367,6 @@ static bool note_replica(void *context, const struct store_object *object)
         search->withheld = replica;
     if (model_copy_choose(&search->volumes, orphan) == MODEL_COPY_NEWER)
         search->orphan = replica;
-    return true;
 }
 
 /* Reads what the nodes that are up have published about the PVC. */
@@ -378,9 +374,10 @@ static void search_replicas(const struct control_view *view, const struct store_
                             struct replica_search *ret_search)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    *ret_search = (struct replica_search){.view = view};
+    *ret_search = (struct replica_search){.newest.node = 0};
     if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
-        store_each_object(view->store, prefix, note_replica, ret_search);
+        STORE_OBJECTS_FOREACH (object, view->store, prefix)
+            note_replica(view, ret_search, object);
 }
 
 bool control_volume_has_newer_orphan(const struct control_view *view, const char *claim_key,
@@ -415,7 +412,7 @@ static bool is_failover_automatic(const struct store *store, const struct store_
     struct model_replication plan;
     const struct store_object *object =
         model_replication_key(pvc->key, pvc->uid, key) ? store_object(store, key) : NULL;
-    return object == NULL || !model_replication_read(object->body, &plan) || plan.fails_over;
+    return !MODEL_REPLICATION_OF(object, &plan) || plan.fails_over;
 }
 
 /* Appends what happens next to a pod whose volumes are on a node that is down. */

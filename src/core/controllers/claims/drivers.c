@@ -3,34 +3,31 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bytes.h"
 #include "claims/matching.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_search.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/status_register.h"
 #include "model/object/storage_class.h"
 #include "model/units/quantity.h"
 #include "placement/eligibility.h"
+#include "store/loops.h"
 
-/* Returns a member of the spec of a cluster-scoped object. */
-static struct bytes spec_member(const struct store *store, enum model_kind kind, const char *name,
-                                const char *member)
+static const struct store_object *cluster_object(const struct store *store, enum model_kind kind,
+                                                 const char *name)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *object = model_key_set(&key, kind, "", name)
-                                            ? store_object(store, model_key_format(&key, text))
-                                            : NULL;
-    return object != NULL ? slice_member(slice_from_member(object->body, "spec"), member)
-                          : (struct bytes){.size_bytes = 0};
+    return model_key_set(&key, kind, "", name) ? store_object(store, model_key_format(&key, text))
+                                               : NULL;
+}
+
+static const struct kube_csi_driver_spec *driver_spec(const struct store *store, const char *driver)
+{
+    return KUBE_OF(csi_driver, cluster_object(store, MODEL_KIND_CSIDRIVER, driver))->spec;
 }
 
 bool driver_requires_attachment(const struct store *store, const char *driver)
 {
-    return !bytes_equal_string(spec_member(store, MODEL_KIND_CSIDRIVER, driver, "attachRequired"),
-                               "false");
+    return driver_spec(store, driver)->attach_required;
 }
 
 bool driver_of(const struct store_object *object,
@@ -38,12 +35,13 @@ bool driver_of(const struct store_object *object,
 {
     if (object == NULL)
         return false;
-    if (slice_text(slice_member(object->body, "provisioner"), ret_driver,
-                   MODEL_DRIVER_CHARS_MAX + 1))
-        return model_provisioner_is_external(ret_driver);
-    const struct bytes source = slice_member(slice_from_member(object->body, "spec"), "csi");
-    return slice_text(slice_member(source, "driver"), ret_driver, MODEL_DRIVER_CHARS_MAX + 1) &&
-           model_driver_is_external(ret_driver);
+    const bool is_class = KUBE_OF(storage_class, object)->provisioner[0] != '\0';
+    const char *name = is_class ? KUBE_OF(storage_class, object)->provisioner
+                                : KUBE_OF(persistent_volume, object)->spec->csi->driver;
+    (void)snprintf(ret_driver, MODEL_DRIVER_CHARS_MAX + 1, "%s",
+                   strlen(name) <= MODEL_DRIVER_CHARS_MAX ? name : "");
+    return is_class ? model_provisioner_is_external(ret_driver)
+                    : model_driver_is_external(ret_driver);
 }
 
 /* ---- Nodes */
@@ -54,51 +52,51 @@ int64_t driver_volumes_max(const struct store *store, const char *driver,
     char name[MODEL_NAME_CHARS_MAX + 1];
     (void)snprintf(name, sizeof(name), "%.*s", (int)member->name.size_bytes,
                    (const char *)member->name.data);
-    json_auto_t *drivers = slice_parse(spec_member(store, MODEL_KIND_CSINODE, name, "drivers"));
-    const json_t *entry = field_find(drivers, "name", driver);
-    return entry != NULL ? field_number(entry, "allocatable.count", INT64_MAX) : -1;
+    const struct kube_csi_node *node =
+        KUBE_OF(csi_node, cluster_object(store, MODEL_KIND_CSINODE, name));
+    const struct kube_csi_node_driver *entry = KUBE_FIND(node->spec->drivers, name, driver);
+    if (entry == NULL)
+        return -1;
+    return entry->allocatable->has_count ? entry->allocatable->count : INT64_MAX;
 }
 
-struct capacity_search {
-    const struct driver_need *need;
-    const struct wire_member *member;
-    bool is_found;
-};
-
-static bool find_capacity(void *context, const struct store_object *object)
+static bool offers_capacity(const struct kube_csi_storage_capacity *offer,
+                            const struct driver_need *need, const struct wire_member *member)
 {
-    struct capacity_search *search = context;
-    const char *class = strrchr(search->need->class->key, '/') + 1;
-    struct model_pv offer = {.memory = NULL};
-    search->is_found = model_json_contains(object->body, class, 0) &&
-                       model_capacity_decode(object->body, &offer) &&
-                       strcmp(offer.class, class) == 0 &&
-                       offer.size_bytes >= search->need->size_bytes &&
-                       place_matches_node(&offer.where, search->member);
-    model_pv_fini(&offer);
-    return !search->is_found;
+    const struct kube_label_selector *topology = offer->node_topology;
+    const char *size =
+        offer->has_maximum_volume_size ? offer->maximum_volume_size : offer->capacity;
+    uint64_t size_bytes = 0;
+    if (offer->invalid_field != NULL || !topology->is_set ||
+        strcmp(offer->storage_class_name, strrchr(need->class->key, '/') + 1) != 0 ||
+        model_quantity_parse_whole(size, &size_bytes) != MODEL_QUANTITY_OK ||
+        size_bytes < need->size_bytes)
+        return false;
+    KUBE_FOREACH (item, topology->match_expressions)
+        if (!pv_node_meets(member, item->key, item->operator, item->values))
+            return false;
+    return place_matches_node(&(struct model_workload){.node_selector = topology->match_labels},
+                              member);
 }
 
 bool driver_allows(const struct store *store, const struct driver_need *need,
                    const struct wire_member *member, char reason[static PLACE_REASON_BYTES])
 {
-    struct capacity_search search = {.need = need, .member = member};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (driver_volumes_max(store, need->driver, member) < 0) {
         (void)snprintf(reason, PLACE_REASON_BYTES, "CSI driver %s is not registered on the node",
                        need->driver);
         return false;
     }
-    if (need->class == NULL ||
-        !bytes_equal_string(
-            spec_member(store, MODEL_KIND_CSIDRIVER, need->driver, "storageCapacity"), "true"))
+    if (need->class == NULL || !driver_spec(store, need->driver)->storage_capacity)
         return true;
-    store_each_object(store, model_key_prefix(&model_kind_csistoragecapacity, NULL, prefix),
-                      find_capacity, &search);
-    if (!search.is_found)
-        (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "CSI driver %s reports too little free storage for the node", need->driver);
-    return search.is_found;
+    STORE_OBJECTS_FOREACH (offer, store,
+                           model_key_prefix(&model_kind_csistoragecapacity, NULL, prefix))
+        if (offers_capacity(KUBE_OF(csi_storage_capacity, offer), need, member))
+            return true;
+    (void)snprintf(reason, PLACE_REASON_BYTES,
+                   "CSI driver %s reports too little free storage for the node", need->driver);
+    return false;
 }
 
 /* ---- Volumes */
@@ -106,12 +104,9 @@ bool driver_allows(const struct store *store, const struct driver_need *need,
 const struct store_object *driver_volume_of(const struct store *store,
                                             const struct store_object *pvc)
 {
-    char name[MODEL_NAME_CHARS_MAX + 1];
-    const struct store_object *binding = pv_binding_or_reservation(store, pvc);
-    return binding != NULL && model_binding_is_external(binding->body) &&
-                   model_binding_read_volume(binding->body, name)
-               ? pv_find(store, name)
-               : NULL;
+    const struct kube_volume_binding_spec *binding =
+        KUBE_OF(volume_binding, pv_binding_or_reservation(store, pvc))->spec;
+    return binding->external ? pv_find(store, binding->volume) : NULL;
 }
 
 const struct store_object *driver_status_of(const struct store *store,
@@ -121,22 +116,20 @@ const struct store_object *driver_status_of(const struct store *store,
     return model_status_key_of(object->key, object->uid, key) ? store_object(store, key) : NULL;
 }
 
-json_t *driver_read_status(const struct store *store, const struct store_object *object)
+const struct kube_driver_status *driver_read_status(const struct store *store,
+                                                    const struct store_object *object)
 {
-    const struct store_object *stored = driver_status_of(store, object);
-    return stored != NULL ? slice_parse(slice_member(stored->body, "status")) : NULL;
+    return KUBE_OF(driver_record, object != NULL ? driver_status_of(store, object) : NULL)->status;
 }
 
 uint64_t driver_pending_expansion(const struct store *store, const struct store_object *pvc)
 {
     const struct store_object *pv = driver_volume_of(store, pvc);
-    json_auto_t *status = pv != NULL ? driver_read_status(store, pvc) : NULL;
-    uint64_t size_bytes = 0, volume_bytes = 0;
-    if (field_find(json_object_get(status, "conditions"), "type", "FileSystemResizePending") ==
-        NULL)
+    const struct kube_driver_status *status = driver_read_status(store, pv != NULL ? pvc : NULL);
+    if (KUBE_FIND(status->conditions, type, "FileSystemResizePending") == NULL)
         return 0;
-    json_auto_t *volume = model_body_parse(pv->body);
-    (void)model_quantity_parse_whole(field_text(status, "capacity.storage"), &size_bytes);
-    (void)model_quantity_parse_whole(field_text(volume, "spec.capacity.storage"), &volume_bytes);
+    const uint64_t size_bytes = model_storage_bytes(&status->capacity);
+    const uint64_t volume_bytes =
+        model_storage_bytes(&KUBE_OF(persistent_volume, pv)->spec->capacity);
     return volume_bytes > size_bytes ? volume_bytes : 0; /* The new size may arrive later. */
 }

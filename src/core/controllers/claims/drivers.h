@@ -3,6 +3,7 @@
 #define SHOAL_CONTROLLERS_CLAIMS_DRIVERS_H
 
 #include "controllers/control.h"
+#include "model/kube/shoal.h"
 #include "model/object/volume_attachment.h"
 #include "store/objects.h"
 
@@ -32,8 +33,9 @@ const struct store_object *driver_volume_of(const struct store *store,
  * NULL. */
 const struct store_object *driver_status_of(const struct store *store,
                                             const struct store_object *object);
-/* Returns the contents of that status as a new reference, or NULL. */
-json_t *driver_read_status(const struct store *store, const struct store_object *object);
+/* Returns the contents of that status, which are unset if there is none or `object` is NULL. */
+const struct kube_driver_status *driver_read_status(const struct store *store,
+                                                    const struct store_object *object);
 /* Returns the size to which a node has yet to expand the PVC's volume, or 0. */
 uint64_t driver_pending_expansion(const struct store *store, const struct store_object *pvc);
 

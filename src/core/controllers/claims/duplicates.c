@@ -43,53 +43,38 @@ enum pvc_state duplicates_pvc_state(const struct store *store, const char *key,
     return outlived || store_has_tombstone(store, key, uid) ? PVC_DELETED : PVC_UNKNOWN;
 }
 
-struct search {
-    const struct store *store;
-    const struct store_object *pvc;
-    bool may_be_dropped; /* The store keeps only a few UIDs per key and drops the oldest. */
-    bool pvc_is_bound;
-    uint64_t found_hlc; /* The version of the binding in `found`; 0 if none. */
-    struct model_binding found;
-};
-
 /* Selects the most recent binding, because its volume has the latest data. */
-static bool note_binding(void *context, const struct store_object *object)
-{
-    struct search *search = context;
-    struct model_binding binding;
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!model_binding_read(object->body, &binding) ||
-        !model_binding_key(search->pvc->key, binding.claim_uid, key) ||
-        strcmp(key, object->key) != 0)
-        return true; /* This binding belongs to a PVC with a longer name. */
-    search->pvc_is_bound = memcmp(binding.claim_uid, search->pvc->uid, 16) == 0;
-    enum pvc_state state = duplicates_pvc_state(search->store, search->pvc->key, binding.claim_uid,
-                                                binding.claim_created_wall_ms);
-    bool states = state == PVC_LIVE || (state == PVC_UNKNOWN && search->may_be_dropped);
-    if (states && object->version.hlc > search->found_hlc) {
-        search->found_hlc = object->version.hlc;
-        search->found = binding;
-    }
-    return !search->pvc_is_bound;
-}
-
 bool duplicates_find_bound(const struct store *store, const struct store_object *pvc,
                            struct model_binding *ret_binding)
 {
     const struct duplicates duplicates = duplicates_of(store, pvc->key);
-    struct search search = {
-        .store = store, .pvc = pvc, .may_be_dropped = duplicates.count == STORE_LIVE_UIDS_MAX};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    /* The store keeps only a few UIDs per key and drops the oldest. */
+    const bool may_be_dropped = duplicates.count == STORE_LIVE_UIDS_MAX;
+    struct model_binding binding, found = {.node = 0};
+    uint64_t found_hlc = 0;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
     if (duplicates.count < 2 || duplicates.has_hidden ||
         !model_binding_key(pvc->key, pvc->uid, prefix))
         return false;
     /* Remove the PVC's UID, to match all bindings with its name. */
     prefix[strlen(prefix) - (MODEL_UID_TEXT_BYTES - 1)] = '\0';
-    store_each_object(store, prefix, note_binding, &search);
-    if (search.pvc_is_bound || search.found_hlc == 0)
-        return false;
-    *ret_binding = search.found;
-    return true;
+    STORE_OBJECTS_FOREACH (object, store, prefix) {
+        if (!MODEL_BINDING_OF(object, &binding) ||
+            !model_binding_key(pvc->key, binding.claim_uid, key) || strcmp(key, object->key) != 0)
+            continue; /* This binding belongs to a PVC with a longer name. */
+        if (memcmp(binding.claim_uid, pvc->uid, 16) == 0)
+            return false;
+        enum pvc_state state =
+            duplicates_pvc_state(store, pvc->key, binding.claim_uid, binding.claim_created_wall_ms);
+        bool states = state == PVC_LIVE || (state == PVC_UNKNOWN && may_be_dropped);
+        if (states && object->version.hlc > found_hlc) {
+            found_hlc = object->version.hlc;
+            found = binding;
+        }
+    }
+    if (found_hlc != 0)
+        *ret_binding = found;
+    return found_hlc != 0;
 }
 
 bool duplicates_reinstate(const struct store *store, const struct store_object *pvc,

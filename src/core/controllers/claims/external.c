@@ -17,7 +17,7 @@ static bool describe_external(const struct control_view *view, const struct stor
     if (binding == NULL)
         return driver_of(control_class_of(view->store, pvc), ret_claim->driver);
     (void)driver_of(driver_volume_of(view->store, pvc), ret_claim->driver);
-    return model_binding_is_external(binding->body);
+    return KUBE_OF(volume_binding, binding)->spec->external;
 }
 
 struct external_claim *externals_list(const struct control_view *view,

@@ -6,13 +6,13 @@
 #include "base/bytes.h"
 #include "controllers/csi.h"
 #include "controllers/storage_classes.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/first_name.h"
 #include "model/object/owner.h"
 #include "model/object/reservation.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume_attachment.h"
 #include "placement/eligibility.h"
+#include "store/loops.h"
 
 struct search {
     const struct control_view *view;
@@ -27,8 +27,6 @@ struct search {
     bool is_external;   /* The class belongs to a CSI driver. */
     bool lacks_class;   /* That class has not reached this node, or was deleted. */
     bool class_has_pvs; /* The class has user-defined PersistentVolumes. */
-    const char *volume; /* The volume whose binding `note_holder` searches for. */
-    bool is_held;
     size_t read_bytes;
 };
 
@@ -45,12 +43,12 @@ const struct store_object *pv_find_claimed(const struct store *store, const char
                                            const char *pvc_key)
 {
     const struct store_object *object = pv_find(store, name);
-    struct model_pv pv = {.memory = NULL};
+    struct model_pv pv;
     struct model_key key;
-    const bool is_claimed =
-        object != NULL && model_key_parse(pvc_key, &key) && model_pv_decode(object->body, &pv) &&
-        strcmp(pv.claim_namespace, key.namespace_name) == 0 && strcmp(pv.claim_name, key.name) == 0;
-    model_pv_fini(&pv);
+    const bool is_claimed = object != NULL && model_key_parse(pvc_key, &key) &&
+                            model_pv_decode(KUBE_OF(persistent_volume, object), &pv) &&
+                            strcmp(pv.claim->namespace_name, key.namespace_name) == 0 &&
+                            strcmp(pv.claim->name, key.name) == 0;
     return is_claimed ? object : NULL;
 }
 
@@ -76,11 +74,13 @@ bool pv_reservation_has_lapsed(const struct store *store, const struct store_obj
 {
     const struct store_object *object = pv_binding_or_reservation(store, pvc);
     struct model_binding binding;
-    if (object == NULL || model_binding_read(object->body, &binding) ||
-        !model_binding_read_volume(object->body, binding.volume))
+    if (object == NULL || MODEL_BINDING_OF(object, &binding) ||
+        !model_binding_read_volume(KUBE_OF(volume_binding, object), binding.volume))
         return false;
     const struct store_object *pv = pv_find(store, binding.volume);
-    return pv != NULL && !model_reservation_holds(pv->body, pvc->body, pvc->key, pvc->uid);
+    return pv != NULL &&
+           !model_reservation_holds(KUBE_OF(persistent_volume, pv),
+                                    KUBE_OF(persistent_volume_claim, pvc), pvc->key, pvc->uid);
 }
 
 /* A reservation no longer counts once it has lapsed, or its PVC has a binding or was replaced by a
@@ -94,33 +94,30 @@ static bool is_in_effect(const struct store *store, const struct store_object *r
            !pv_reservation_has_lapsed(store, pvc);
 }
 
-static bool note_holder(void *context, const struct store_object *object)
-{
-    struct search *search = context;
-    struct model_binding binding;
-    search->read_bytes += object->body.size_bytes;
-    search->is_held =
-        model_binding_read_volume(object->body, binding.volume) &&
-        strcmp(binding.volume, search->volume) == 0 &&
-        (model_binding_read(object->body, &binding) || is_in_effect(search->view->store, object));
-    return !search->is_held;
-}
-
 static bool is_held(struct search *search, const char *volume)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    search->volume = volume;
-    search->is_held = false;
-    store_each_object(search->view->store,
-                      model_key_prefix(&model_kind_volumebinding, NULL, prefix), note_holder,
-                      search);
-    return search->is_held;
+    struct model_binding binding;
+    STORE_OBJECTS_FOREACH (object, search->view->store,
+                           model_key_prefix(&model_kind_volumebinding, NULL, prefix)) {
+        search->read_bytes += object->body.size_bytes;
+        if (strcmp(KUBE_OF(volume_binding, object)->spec->volume, volume) == 0 &&
+            (MODEL_BINDING_OF(object, &binding) || is_in_effect(search->view->store, object)))
+            return true;
+    }
+    return false;
+}
+
+static bool terms_select(struct kube_node_selector_term_list terms,
+                         const struct wire_member *member)
+{
+    return place_matches_node(&(struct model_workload){.node_terms = terms}, member);
 }
 
 static bool is_somewhere(const struct control_view *view, const struct model_pv *pv)
 {
     for (size_t i = 0; i < view->members_count; i++)
-        if (place_matches_node(&pv->where, view->members[i].record))
+        if (terms_select(pv->node_terms, view->members[i].record))
             return true;
     return false;
 }
@@ -130,23 +127,22 @@ static bool is_somewhere(const struct control_view *view, const struct model_pv 
 static bool is_handed_on(const struct search *search, const struct model_pv *pv)
 {
     return (pv->is_external || strcmp(pv->name, search->own_volume) != 0) &&
-           (search->pvc.volume[0] != '\0' || pv->claim_name[0] != '\0');
+           (search->pvc.volume[0] != '\0' || pv->claim->name[0] != '\0');
 }
 
-static bool note_pv(void *context, const struct store_object *object)
+static void note_pv(struct search *search, const struct store_object *object)
 {
-    struct search *search = context;
     struct model_pv pv;
     search->read_bytes += object->body.size_bytes;
-    if (!model_pv_decode(object->body, &pv))
-        return true;
+    if (!model_pv_decode(KUBE_OF(persistent_volume, object), &pv))
+        return;
     bool same_class = !pv.is_provisioned && strcmp(pv.class, search->pvc.class) == 0;
     search->class_has_pvs = search->class_has_pvs || (same_class && pv.class[0] != '\0');
-    const bool names_pvc = pv.claim_name[0] != '\0';
+    const bool names_pvc = pv.claim->name[0] != '\0';
     const bool is_better = names_pvc != search->best_names_pvc
                                ? names_pvc
                                : search->best_key == NULL || pv.size_bytes < search->best_bytes;
-    const bool is_own = pv.is_external && strcmp(pv.claim_uid, search->uid) == 0;
+    const bool is_own = pv.is_external && strcmp(pv.claim->uid, search->uid) == 0;
     if ((same_class || is_handed_on(search, &pv)) && is_better &&
         (is_own || search->pvc.source[0] == '\0' || search->pvc.volume[0] != '\0') &&
         model_pv_fits(&pv, &search->pvc, &search->key, search->uid) &&
@@ -155,17 +151,15 @@ static bool note_pv(void *context, const struct store_object *object)
         search->best_key = object->key;
         search->best_names_pvc = names_pvc;
     }
-    model_pv_fini(&pv);
-    return true;
 }
 
 static void choose_free(struct search *search, struct pv_choice *choice)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct model_claim *claim = &search->pvc;
-    store_each_object(search->view->store,
-                      model_key_prefix(&model_kind_persistentvolume, NULL, prefix), note_pv,
-                      search);
+    STORE_OBJECTS_FOREACH (pv, search->view->store,
+                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+        note_pv(search, pv);
     choice->read_bytes += search->read_bytes;
     if (search->best_key != NULL) {
         choice->kind = PV_FOUND;
@@ -182,11 +176,12 @@ static void choose_free(struct search *search, struct pv_choice *choice)
 /* The annotation tells even if the class has not reached this node, or was deleted. */
 static bool is_for_driver(const struct store_object *pvc, const struct store_object *class)
 {
-    char driver[MODEL_DRIVER_CHARS_MAX + 1];
-    (void)slice_text(slice_annotation(pvc->body, MODEL_ANNOTATION_PROVISIONER), driver,
-                     sizeof(driver));
-    return class != NULL ? model_class_decode(class->body).is_external
-                         : model_provisioner_is_external(driver);
+    const char *driver =
+        model_pairs_text(&KUBE_OF(persistent_volume_claim, pvc)->metadata->annotations,
+                         MODEL_ANNOTATION_PROVISIONER);
+    return class != NULL
+               ? model_class_decode(KUBE_OF(storage_class, class)).is_external
+               : strlen(driver) <= MODEL_DRIVER_CHARS_MAX && model_provisioner_is_external(driver);
 }
 
 /* A PVC of any class may have a directory, as in a backup of 0.2.0. Its copies are like it. */
@@ -208,12 +203,12 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
     struct search search = {.view = view};
     char reserved[MODEL_NAME_CHARS_MAX + 1];
     *ret_choice = (struct pv_choice){.kind = PV_NONE, .read_bytes = pvc->body.size_bytes};
-    if (!model_key_parse(pvc->key, &search.key) || !model_claim_decode(pvc->body, &search.pvc))
+    if (!model_key_parse(pvc->key, &search.key) ||
+        !model_claim_decode(KUBE_OF(persistent_volume_claim, pvc), &search.pvc))
         return;
     const struct store_object *reservation = pv_binding_or_reservation(view->store, pvc);
     const struct store_object *class = control_class_of(view->store, pvc);
-    const bool reserves_external =
-        reservation != NULL && model_binding_is_external(reservation->body);
+    const bool reserves_external = KUBE_OF(volume_binding, reservation)->spec->external;
     search.lacks_class = class == NULL && is_for_driver(pvc, class);
     search.is_external = reserves_external || is_for_driver(pvc, class);
     (void)model_uid_format(pvc->uid, search.uid);
@@ -224,7 +219,7 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
     } else if (search.pvc.source[0] != '\0' && !search.is_external) {
         ret_choice->kind = PV_COPY;
         (void)snprintf(ret_choice->source, sizeof(ret_choice->source), "%s", search.pvc.source);
-    } else if (reservation == NULL || !model_binding_read_volume(reservation->body, reserved)) {
+    } else if (!model_binding_read_volume(KUBE_OF(volume_binding, reservation), reserved)) {
         choose_free(&search, ret_choice);
     } else if (strcmp(reserved, search.own_volume) == 0 && !reserves_external) {
         ret_choice->kind = PV_NEW;
@@ -232,7 +227,6 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
         ret_choice->object = pv_find(view->store, reserved);
         ret_choice->kind = ret_choice->object != NULL ? PV_FOUND : PV_NONE;
     }
-    model_claim_fini(&search.pvc);
 }
 
 /* Returns true for a host directory whose PersistentVolume named its node before `member` had that
@@ -245,29 +239,49 @@ static bool predates_name(const struct store_object *object, const struct wire_m
         if (bytes_equal_string(member->labels[i].name, MODEL_LABEL_RENAMED_AT))
             (void)model_number_parse((const char *)member->labels[i].value.data,
                                      member->labels[i].value.size_bytes, &renamed_ms);
-    if (renamed_ms <= (int64_t)object->created_wall_ms || !model_pv_decode(object->body, &pv))
+    if (renamed_ms <= (int64_t)object->created_wall_ms ||
+        !model_pv_decode(KUBE_OF(persistent_volume, object), &pv))
         return false;
-    const bool is_named =
-        pv.is_on_one_node && !pv.is_provisioned && !pv.is_external && !pv.is_remote;
-    model_pv_fini(&pv);
-    return is_named;
+    return pv.is_on_one_node && !pv.is_provisioned && !pv.is_external && !pv.is_remote;
+}
+
+bool pv_node_meets(const struct wire_member *member, const char *key, enum kube_operator relation,
+                   struct model_strings values)
+{
+    const struct kube_node_selector_requirement *item =
+        &(struct kube_node_selector_requirement){.key = key, .operator= relation, .values = values};
+    const struct kube_node_selector_term *term =
+        &(struct kube_node_selector_term){.match_expressions = {&item, 1}};
+    return terms_select((struct kube_node_selector_term_list){&term, 1}, member);
+}
+
+static bool class_allows(const struct kube_storage_class *class, const struct wire_member *member)
+{
+    KUBE_FOREACH (term, class->allowed_topologies) {
+        bool is_met = term->match_label_expressions.count > 0;
+        KUBE_FOREACH (item, term->match_label_expressions)
+            is_met = is_met && pv_node_meets(member, item->key, KUBE_OPERATOR_IN, item->values);
+        if (is_met)
+            return true;
+    }
+    return class->allowed_topologies.count == 0;
 }
 
 bool pv_is_on_node(const struct store_object *object, const struct wire_member *member)
 {
-    struct model_pv decoded;
-    bool is_at =
-        model_topology_decode(object->body, &decoded) && place_matches_node(&decoded.where, member);
-    model_pv_fini(&decoded);
-    return is_at && !predates_name(object, member);
+    if (model_key_kind(object->key) == &model_kind_storageclass)
+        return class_allows(KUBE_OF(storage_class, object), member);
+    const struct kube_node_selector *required =
+        KUBE_OF(persistent_volume, object)->spec->node_affinity->required;
+    return required->invalid_field == NULL && terms_select(required->node_selector_terms, member) &&
+           !predates_name(object, member);
 }
 
 void pv_set_sharing(const struct store_object *pv, const struct store_object *pvc,
                     struct model_binding *binding)
 {
     struct model_pv decoded;
-    if (model_pv_decode(pv->body, &decoded) &&
-        model_pv_is_shared(&decoded, model_claim_modes(pvc->body)))
+    if (model_pv_decode(KUBE_OF(persistent_volume, pv), &decoded) &&
+        model_pv_is_shared(&decoded, model_claim_modes(KUBE_OF(persistent_volume_claim, pvc))))
         binding->anywhere = true;
-    model_pv_fini(&decoded);
 }

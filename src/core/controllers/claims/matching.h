@@ -48,5 +48,8 @@ void pv_set_sharing(const struct store_object *pv, const struct store_object *pv
                     struct model_binding *binding);
 /* Returns true if `object`, a PersistentVolume or a StorageClass, allows volumes on `member`. */
 bool pv_is_on_node(const struct store_object *object, const struct wire_member *member);
+/* Returns true if the node's labels meet one requirement of a topology. */
+bool pv_node_meets(const struct wire_member *member, const char *key, enum kube_operator relation,
+                   struct model_strings values);
 
 #endif

@@ -3,16 +3,12 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "model/encoding/json_slice.h"
 #include "model/kind.h"
+#include "model/kube/shoal.h"
 
-/* Returns the value without its quotes. No valid name needs escaping. */
 static struct bytes placement_annotation(const struct store_object *pvc, const char *name)
 {
-    const struct bytes value = slice_annotation(pvc->body, name);
-    if (value.size_bytes < 2)
-        return (struct bytes){.size_bytes = 0};
-    return (struct bytes){value.data + 1, value.size_bytes - 2};
+    return bytes_of_string(model_pairs_text(&KUBE_METADATA(pvc)->annotations, name));
 }
 
 static const struct store_object *sibling_named(const struct store *store,
@@ -32,7 +28,6 @@ void siblings_find(const struct control_view *view, const struct store_object *p
                    struct siblings *ret_siblings)
 {
     const struct bytes list = placement_annotation(pvc, MODEL_ANNOTATION_VOLUME_GROUP);
-    const struct bytes quoted = slice_annotation(pvc->body, MODEL_ANNOTATION_VOLUME_GROUP);
     ret_siblings->count = ret_siblings->read_bytes = 0;
     for (size_t at = 0;
          at < list.size_bytes && ret_siblings->count < MODEL_VOLUME_GROUP_NAMES_MAX;) {
@@ -44,8 +39,8 @@ void siblings_find(const struct control_view *view, const struct store_object *p
         at = end + 1;
         if (sibling->pvc == NULL)
             continue;
-        sibling->is_mutual = slice_equal(
-            quoted, slice_annotation(sibling->pvc->body, MODEL_ANNOTATION_VOLUME_GROUP));
+        sibling->is_mutual =
+            bytes_equal(list, placement_annotation(sibling->pvc, MODEL_ANNOTATION_VOLUME_GROUP));
         ret_siblings->read_bytes += sibling->pvc->body.size_bytes;
     }
 }

@@ -11,8 +11,6 @@
 #include "base/memory_auto.h"
 #include "claims/matching.h"
 #include "csi.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -23,7 +21,7 @@
 struct attaching {
     const struct reconcile_context *ctx;
     struct attachment *attachment;
-    json_t *volume; /* The PersistentVolume. */
+    const struct kube_persistent_volume *volume; /* A copy, which outlasts the writes. */
     const char *driver;
     bool needs_attacher;
     char node_name[MODEL_NAME_CHARS_MAX + 1]; /* This node's. */
@@ -84,15 +82,14 @@ static bool create_attachment(const struct attaching *work, const struct attachm
 /* Returns false, because the volume is not detached yet. */
 static bool detach(const struct attaching *work, const struct store_object *object)
 {
-    json_auto_t *json = model_body_parse(object->body);
-    json_auto_t *status = driver_read_status(work->ctx->view->store, object);
+    const bool has_failed =
+        driver_read_status(work->ctx->view->store, object)->detach_error.size_bytes > 0;
     if (attachment_object_delete(work->ctx, object, work->driver) &&
         strcmp(object->key, work->key) == 0)
         memcpy(work->attachment->deleted_uid, object->uid, sizeof(object->uid));
     return hold_back(work, "CSI driver %s %s the volume from %.60s", work->driver,
-                     field_at(status, "detachError") != NULL ? "cannot detach"
-                                                             : "has yet to detach",
-                     field_text(json, "spec.nodeName"));
+                     has_failed ? "cannot detach" : "has yet to detach",
+                     KUBE_OF(volume_attachment, object)->spec->node_name);
 }
 
 /* Returns true once this node's VolumeAttachment, which may be NULL, is attached. */
@@ -101,12 +98,10 @@ static bool is_attached(const struct attaching *work, const struct store_object 
     if (object != NULL && (model_deletion_of(object->body).marked ||
                            memcmp(object->uid, work->attachment->deleted_uid, 16) == 0))
         return detach(work, object);
-    json_auto_t *status =
-        object != NULL ? driver_read_status(work->ctx->view->store, object) : NULL;
-    return field_true(status, "attached") ||
+    const struct kube_driver_status *status = driver_read_status(work->ctx->view->store, object);
+    return status->attached ||
            hold_back(work, "CSI driver %s %s the volume", work->driver,
-                     field_at(status, "attachError") != NULL ? "cannot attach"
-                                                             : "has yet to attach");
+                     status->attach_error.size_bytes > 0 ? "cannot attach" : "has yet to attach");
 }
 
 static struct attachment_record own_record(const struct attaching *work)
@@ -260,13 +255,12 @@ static bool take_from_others(const struct attaching *work, const char *kept_key)
     /* Its pods may have started without a lease, so it must not be detached from them. */
     const struct store_object *object =
         work->needs_attacher ? find_other_attachment(work, work->key, true) : NULL;
-    json_auto_t *json = object != NULL ? model_body_parse(object->body) : NULL;
     return object == NULL ||
            hold_back(work,
                      "persistentvolume %.40s has the same volumeHandle, and is attached to %.30s; "
                      "if that node is off, delete its VolumeAttachment",
-                     field_text(json, "spec.source.persistentVolumeName"),
-                     field_text(json, "spec.nodeName"));
+                     KUBE_OF(volume_attachment, object)->spec->source->persistent_volume_name,
+                     KUBE_OF(volume_attachment, object)->spec->node_name);
 }
 
 static bool attach_exclusively(const struct attaching *work)
@@ -341,9 +335,9 @@ static bool release_deleted(const struct attaching *work)
                                &(struct attachment_record){.holder = 0});
         return false;
     }
-    json_auto_t *json = model_body_parse(recorded->body);
     return attachment_object_is_fenced(recorded) ||
-           !attachment_object_delete(work->ctx, recorded, field_text(json, "spec.attacher"));
+           !attachment_object_delete(work->ctx, recorded,
+                                     KUBE_OF(volume_attachment, recorded)->spec->attacher);
 }
 
 static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
@@ -392,11 +386,11 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
 {
     const struct store_object *pv = pv_find(ctx->view->store, attachment->volume);
     const struct bytes name = node_find(ctx->view, ctx->control->config.node).name;
-    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    KUBE_LOCAL(persistent_volume, volume, KUBE_OF(persistent_volume, pv)->json);
     struct attaching work = {.ctx = ctx,
                              .attachment = attachment,
                              .volume = volume,
-                             .driver = field_text(volume, "spec.csi.driver")};
+                             .driver = volume->spec->csi->driver};
     char id[MODEL_VOLUME_ID_BYTES];
     model_volume_id(volume, id);
     attachment->obstacle[0] = '\0';

@@ -8,8 +8,6 @@
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "csi.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "replication.h"
@@ -45,14 +43,13 @@ static json_t *encode_record(const struct attachment *attachment,
 static struct attachment_record decode_record(struct bytes value)
 {
     struct attachment_record record = {.holder = 0};
-    json_auto_t *json =
-        value.size_bytes > 0 ? model_stored_parse(value.data, value.size_bytes) : NULL;
-    (void)model_node_id_parse(field_text(json, "holder"), SIZE_MAX, &record.holder);
-    if (model_uid_parse(field_text(json, "attachment"), record.uid))
-        (void)model_node_id_parse(field_text(json, "node"), SIZE_MAX, &record.node);
-    (void)snprintf(record.node_name, sizeof(record.node_name), "%s", field_text(json, "nodeName"));
-    record.is_pinned = field_true(json, "pinned");
-    record.is_detaching = field_true(json, "detaching");
+    KUBE_LOCAL(attachment_record, stored, value);
+    (void)model_node_id_parse(stored->holder, SIZE_MAX, &record.holder);
+    if (model_uid_parse(stored->attachment, record.uid))
+        (void)model_node_id_parse(stored->node, SIZE_MAX, &record.node);
+    (void)snprintf(record.node_name, sizeof(record.node_name), "%s", stored->node_name);
+    record.is_pinned = stored->pinned;
+    record.is_detaching = stored->detaching;
     return record;
 }
 

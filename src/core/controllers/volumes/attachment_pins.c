@@ -23,7 +23,7 @@ static void note_pin(void *context, const struct store_object *pv)
 {
     struct pin_search *search = context;
     char name[MODEL_NAME_CHARS_MAX + 1];
-    const uint64_t node = model_volume_pinned_node(pv->body, name);
+    const uint64_t node = model_volume_pinned_node(KUBE_OF(persistent_volume, pv), name);
     if (node == search->node)
         search->own = pv;
     else if (node != 0 && !node_find(search->view, node).is_declared_off)
@@ -47,7 +47,7 @@ uint64_t attachment_pin_find_other(const struct reconcile_context *ctx,
                                    char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
     const struct store_object *pv = find_pins(ctx, attachment, ctx->control->config.node).other;
-    return pv != NULL ? model_volume_pinned_node(pv->body, ret_name) : 0;
+    return pv != NULL ? model_volume_pinned_node(KUBE_OF(persistent_volume, pv), ret_name) : 0;
 }
 
 bool attachment_pin_set(const struct reconcile_context *ctx, struct attachment *attachment,
@@ -74,10 +74,7 @@ bool attachment_pin_clear(const struct reconcile_context *ctx, struct attachment
     if (pv == NULL)
         return true;
     json_auto_t *volume = model_body_parse(pv->body);
-    json_t *metadata = json_object_get(volume, "metadata");
-    (void)json_object_del(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_PINNED_NODE);
-    if (json_object_size(json_object_get(metadata, "annotations")) == 0)
-        (void)json_object_del(metadata, "annotations");
+    (void)model_unannotate(volume, MODEL_ANNOTATION_PINNED_NODE);
     object_submit_if_current(ctx, pv, volume);
     return false;
 }
@@ -98,7 +95,8 @@ bool control_has_pin(const struct control *control)
 static boot_ms_t survey_pin(const struct object_view *view, const struct object_writer *writer)
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
-    if (model_volume_pinned_node(view->object->body, name) != writer->ctx->control->config.node)
+    if (model_volume_pinned_node(KUBE_OF(persistent_volume, view->object), name) !=
+        writer->ctx->control->config.node)
         return BOOT_MS_NEVER;
     (void)attachment_ensure(writer->ctx->control, view->cluster, view->object);
     return view->now.boot_ms + CSI_SURVEY_MS;

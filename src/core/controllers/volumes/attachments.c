@@ -5,7 +5,7 @@
 #include "claims/matching.h"
 #include "controllers/csi.h"
 #include "csi.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "replication.h"
 
 /* How often an attachment is reconciled while it waits for the attacher or for another node. */
@@ -137,7 +137,7 @@ json_t *control_csi_volume(const struct control *control, const struct store *st
     char id[MODEL_VOLUME_ID_BYTES], key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
     const struct store_object *pvc = store_object(store, claim_key);
     const struct store_object *pv = pvc != NULL ? driver_volume_of(store, pvc) : NULL;
-    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, pv);
     model_volume_id(volume, id);
     const struct attachment *attachment = attachment_find(control, id);
     if (pv == NULL || attachment == NULL || !attachment->is_ready) {
@@ -151,10 +151,10 @@ json_t *control_csi_volume(const struct control *control, const struct store *st
                    (const char *)node_name.data);
     const struct store_object *object =
         store_object(store, model_attachment_key(volume, name, key));
-    json_auto_t *status = object != NULL ? driver_read_status(store, object) : NULL;
     const uint64_t size_bytes = driver_pending_expansion(store, pvc);
-    return json_pack("{s:s, s:O, s:O*, s:o*}", "name", strrchr(pv->key, '/') + 1, "spec",
-                     json_object_get(volume, "spec"), "publishContext",
-                     json_object_get(status, "attachmentMetadata"), "expandToBytes",
+    return json_pack("{s:s, s:o, s:o*, s:o*}", "name", strrchr(pv->key, '/') + 1, "spec",
+                     slice_parse(volume->spec->json), "publishContext",
+                     slice_parse(driver_read_status(store, object)->attachment_metadata),
+                     "expandToBytes",
                      size_bytes != 0 ? json_integer((json_int_t)size_bytes) : NULL);
 }

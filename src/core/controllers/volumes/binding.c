@@ -11,8 +11,8 @@
 #include "claims/duplicates.h"
 #include "claims/matching.h"
 #include "control_internal.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
@@ -214,21 +214,20 @@ static bool has_lost_reservation(const struct store *store, const struct store_o
 /* Returns true if `holder`, the PVC in a volume's register, no longer needs the volume: it was
  * deleted, has another volume, has lost its reservation, or is a duplicate of the PVC `taker`.
  * Duplicates are resolved in `taker`'s register. */
-static bool has_released(const struct control_view *view, const json_t *holder, const char *volume,
+static bool has_released(const struct control_view *view, const json_t *value, const char *volume,
                          const struct store_object *taker)
 {
+    KUBE_LOCAL_TREE(volume_holder, holder, value);
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16];
     struct model_binding binding;
-    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, field_text(holder, "namespace"),
-                       field_text(holder, "name")) ||
-        !model_uid_parse(field_text(holder, "uid"), uid) ||
-        strcmp(model_key_format(&key, text), taker->key) == 0)
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, holder->namespace_name,
+                       holder->name) ||
+        !model_uid_parse(holder->uid, uid) || strcmp(model_key_format(&key, text), taker->key) == 0)
         return true;
     const struct store_object *pvc = store_object(view->store, text);
-    enum pvc_state state =
-        duplicates_pvc_state(view->store, text, uid, (wall_ms_t)field_number(holder, "created", 0));
+    enum pvc_state state = duplicates_pvc_state(view->store, text, uid, (wall_ms_t)holder->created);
     bool is_current = pvc != NULL && memcmp(pvc->uid, uid, sizeof(uid)) == 0;
     if (pvc == NULL || (!is_current && state != PVC_LIVE))
         return state == PVC_DELETED;
@@ -298,9 +297,9 @@ void tracked_publish(const struct reconcile_context *ctx, const struct group_vol
 {
     const struct store_object *pvc = store_object(ctx->view->store, claim->key);
     const struct store_object *object = store_object(ctx->view->store, key);
-    json_auto_t *stored = object != NULL ? model_body_parse(object->body) : NULL;
+    json_auto_t *stored = slice_parse(KUBE_OF(volume_record, object)->spec);
     if (pvc != NULL && memcmp(pvc->uid, claim->binding.claim_uid, sizeof(pvc->uid)) == 0 &&
-        !json_equal(json_object_get(stored, "spec"), spec))
+        !json_equal(stored, spec))
         volumes_write_owned(ctx, pvc, key, json_incref(spec));
     json_decref(spec);
 }
@@ -416,7 +415,8 @@ static bool bind_pvc(struct binder *binder, const struct store_object *pvc)
     if (choice.kind == PV_FOUND && !reserve_pv(binder, choice.object, pvc))
         return false;
     json_t *value = read_register(binder, pvc, wanted_binding(ctx, pvc, choice.object));
-    bool valid = value != NULL && model_binding_decode(value, &binding);
+    KUBE_LOCAL_TREE(volume_binding_spec, stored, value);
+    bool valid = model_binding_decode(stored, &binding);
     json_decref(value);
     if (value == NULL)
         return false;
@@ -438,19 +438,6 @@ static bool bind_pvc(struct binder *binder, const struct store_object *pvc)
     return false;
 }
 
-struct predecessor {
-    uint64_t self;
-    bool found;
-};
-
-static bool note_terminating(void *context, const struct store_assignment_brief *pvc)
-{
-    struct predecessor *predecessor = context;
-    predecessor->found =
-        pvc->node != predecessor->self && pvc->state == WIRE_ASSIGNMENT_STATE_STOPPING;
-    return !predecessor->found;
-}
-
 /* Returns true if the strategy is Recreate and the slot's previous pod is still terminating on
  * another node. That pod may still write to a network volume. The agent handles pods on the same
  * node (src/agent/volumes/write_conflicts.h). */
@@ -458,12 +445,13 @@ static bool waits_for_predecessor(const struct reconcile_context *ctx,
                                   const struct control_workload *workload,
                                   const struct control_pod *pod, const struct model_workload *spec)
 {
-    struct predecessor predecessor = {.self = ctx->control->config.node};
     struct wire_slot slot = workload_slot(workload, pod->ordinal);
     if (spec->strategy.recreate)
-        store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_terminating,
-                                            &predecessor);
-    return predecessor.found;
+        STORE_BRIEFS_FOREACH (other, ctx->view->store, .slot = &slot)
+            if (other->node != ctx->control->config.node &&
+                other->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+                return true;
+    return false;
 }
 
 /* Returns true if the pod has to wait, because one of its volumes may have failed over. */

@@ -71,8 +71,6 @@ enum binding_decision rebinding_decide(const struct decision_input *input,
 void move_expiry_run(const struct reconcile_context *ctx);
 void register_restore_run(const struct reconcile_context *ctx);
 
-/* Occurs in the VolumeBinding of a PVC that is moving. */
-#define MOVE_MARK     "\"movingTo\""
 #define MOVE_CANCELED "this move was canceled or replaced by another move"
 
 #endif

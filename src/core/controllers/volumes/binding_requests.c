@@ -4,7 +4,6 @@
 #include "base/memory_auto.h"
 #include "binding_changes.h"
 #include "claims/matching.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "volumes/replication.h"
@@ -70,17 +69,15 @@ void binding_request_send(const struct reconcile_context *ctx, struct binding_re
 static void note_response(struct binding_request *request,
                           const struct control_register_response *response)
 {
-    json_auto_t *json = response->value.size_bytes > 0
-                            ? model_stored_parse(response->value.data, response->value.size_bytes)
-                            : NULL;
+    KUBE_LOCAL(volume_binding_spec, value, response->value);
     request->responded = true;
     request->result = response->kind;
-    request->has_value = json != NULL && model_binding_decode(json, &request->value);
+    request->has_value = value->is_set && model_binding_decode(value, &request->value);
     request->sequence = response->sequence;
     request->age_ms = response->age_ms;
     request->ballot = response->ballot;
-    request->idle_id = (uint32_t)field_number(json, "idle", 0);
-    request->renewed_wall_ms = (wall_ms_t)field_number(json, "renewed", 0);
+    request->idle_id = (uint32_t)value->idle;
+    request->renewed_wall_ms = (wall_ms_t)value->renewed;
 }
 
 void replication_on_response(struct control *control,

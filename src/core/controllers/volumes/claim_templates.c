@@ -17,7 +17,6 @@
 #include "control_internal.h"
 #include "controllers/storage_classes.h"
 #include "model/decode/workload.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
@@ -62,13 +61,12 @@ struct claim_sync {
     const struct object_view *view;
     const struct object_writer *writer;
     struct model_workload spec;
-    json_t *json; /* The StatefulSet. */
+    const struct kube_stateful_set_spec *set; /* A copy, which outlasts the writes. */
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16];
     uint64_t generation, hlc;
     bool deletes_when_deleted, deletes_when_scaled;
     bool is_author;        /* This node wrote the current version of the StatefulSet. */
-    size_t prefix_bytes;   /* Length of the keys being scanned, without the ordinal. */
     struct pvc_write *due; /* Holds up to WRITES_MAX. */
     size_t due_count;
     uint32_t writes_count;
@@ -85,19 +83,13 @@ static bool has_written_enough(const struct claim_sync *claim_sync)
     return claim_sync->writes_count >= WRITES_MAX || object_writer_is_spent(claim_sync->writer);
 }
 
-static const json_t *template_of(const struct claim_sync *claim_sync, const char *name)
+static const struct kube_persistent_volume_claim *template_of(const struct claim_sync *claim_sync,
+                                                              const char *name)
 {
-    const json_t *templates = field_at(claim_sync->json, "spec.volumeClaimTemplates");
-    size_t i = 0;
-    while (strcmp(field_text(json_array_get(templates, i), "metadata.name"), name) != 0)
-        i++;
-    return json_array_get(templates, i);
-}
-
-static bool deletes(const struct claim_sync *claim_sync, const char *when)
-{
-    const json_t *policy = field_at(claim_sync->json, "spec.persistentVolumeClaimRetentionPolicy");
-    return strcmp(field_text(policy, when), "Delete") == 0;
+    KUBE_FOREACH (template, claim_sync->set->volume_claim_templates)
+        if (strcmp(template->metadata->name, name) == 0)
+            return template;
+    return &kube_persistent_volume_claim_unset;
 }
 
 /* ---- Marks and owner references */
@@ -118,9 +110,9 @@ static const char *format_pvc_mark(const struct claim_sync *claim_sync,
 static bool has_pvc_mark(const struct claim_sync *claim_sync, const struct store_object *pvc,
                          uint64_t generation)
 {
-    char found[MARK_BYTES], mark[MARK_BYTES];
-    return slice_text(slice_annotation(pvc->body, ANNOTATION_MARK), found, sizeof(found)) &&
-           strcmp(found, format_pvc_mark(claim_sync, pvc, generation, mark)) == 0;
+    char mark[MARK_BYTES];
+    return strcmp(model_pairs_text(&KUBE_METADATA(pvc)->annotations, ANNOTATION_MARK),
+                  format_pvc_mark(claim_sync, pvc, generation, mark)) == 0;
 }
 
 /* Both sides of a partition count generations, so a mark also names the version of the set that it
@@ -128,9 +120,9 @@ static bool has_pvc_mark(const struct claim_sync *claim_sync, const struct store
 static bool has_mark_of_ancestor(const struct claim_sync *claim_sync,
                                  const struct store_object *pvc)
 {
-    char text[HLC_TEXT_BYTES];
+    const char *text = model_pairs_text(&KUBE_METADATA(pvc)->annotations, ANNOTATION_MARK_VERSION);
     uint64_t hlc = 0;
-    if (slice_text(slice_annotation(pvc->body, ANNOTATION_MARK_VERSION), text, sizeof(text)))
+    if (strlen(text) < HLC_TEXT_BYTES)
         (void)model_node_id_parse(text, SIZE_MAX, &hlc);
     return store_descends_from(claim_sync->view->store, claim_sync->key, hlc);
 }
@@ -140,16 +132,13 @@ static void write_mark(const struct claim_sync *claim_sync, const struct store_o
 {
     char mark[MARK_BYTES];
     json_t *json = model_body_parse(pvc->body);
-    json_t *annotations = field_at(json, "metadata.annotations");
     if (is_marked) {
         model_annotate(json, ANNOTATION_MARK,
                        json_string(format_pvc_mark(claim_sync, pvc, claim_sync->generation, mark)));
         model_annotate(json, ANNOTATION_MARK_VERSION, json_sprintf("%016" PRIx64, claim_sync->hlc));
     } else {
-        (void)json_object_del(annotations, ANNOTATION_MARK);
-        (void)json_object_del(annotations, ANNOTATION_MARK_VERSION);
-        if (json_object_size(annotations) == 0)
-            (void)json_object_del(json_object_get(json, "metadata"), "annotations");
+        (void)model_unannotate(json, ANNOTATION_MARK);
+        (void)model_unannotate(json, ANNOTATION_MARK_VERSION);
     }
     object_change(claim_sync->writer, json);
 }
@@ -172,20 +161,22 @@ static void apply_pvc_actions(const struct claim_sync *claim_sync, const char *k
 static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_claim_use *use,
                       const struct model_key *key)
 {
-    json_t *pvc = json_deep_copy(template_of(claim_sync, use->name));
-    json_t *metadata = json_object_get(pvc, "metadata");
-    json_t *labels = json_object_get(metadata, "labels");
-    labels = labels != NULL ? json_incref(labels) : json_object();
-    (void)json_object_update(labels, field_at(claim_sync->json, "spec.selector.matchLabels"));
+    const struct kube_persistent_volume_claim *template = template_of(claim_sync, use->name);
+    json_t *pvc = slice_parse(template->json), *metadata = slice_parse(template->metadata->json);
+    json_t *labels = json_object();
+    KUBE_FOREACH (label, template->metadata->labels)
+        (void)json_object_set_new(labels, label.key, json_string(label.value));
+    KUBE_FOREACH (label, claim_sync->set->selector->match_labels)
+        (void)json_object_set_new(labels, label.key, json_string(label.value));
     (void)json_object_del(metadata, "ownerReferences"); /* The template's are ignored. */
     (void)json_object_set_new(metadata, "labels", labels);
     (void)json_object_set_new(metadata, "name", json_string(key->name));
     (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
+    (void)json_object_set_new(pvc, "metadata", metadata);
     const struct control_view *cluster = claim_sync->view->cluster;
     const char *class = model_claim_lacks_class(pvc) ? control_default_class(cluster->store) : NULL;
     if (class != NULL)
-        (void)json_object_set_new(json_object_get(pvc, "spec"), "storageClassName",
-                                  json_string(class));
+        model_spec_set(pvc, "storageClassName", json_string(class));
     return pvc;
 }
 
@@ -297,10 +288,9 @@ static unsigned decide_when_scaled(struct claim_sync *claim_sync, const struct s
                : 0;
 }
 
-static bool note_due(void *context, const struct store_object *pvc)
+static bool note_due(struct claim_sync *claim_sync, const struct store_object *pvc,
+                     const char *digits)
 {
-    struct claim_sync *claim_sync = context;
-    const char *digits = pvc->key + claim_sync->prefix_bytes;
     int64_t ordinal = 0;
     if (digits[0] == '-' || !model_number_parse(digits, strlen(digits), &ordinal) ||
         ordinal > UINT32_MAX || (digits[0] == '0' && digits[1] != '\0'))
@@ -325,9 +315,11 @@ static void apply_retention_policy(struct claim_sync *claim_sync)
             !model_claim_of_slot(&claim_sync->spec, &claim_sync->spec.claims[i], 0, &key))
             continue;
         /* Drop the ordinal: "data-db-0" becomes "data-db-". */
-        claim_sync->prefix_bytes = strlen(model_key_format(&key, prefix)) - 1;
-        prefix[claim_sync->prefix_bytes] = '\0';
-        store_each_object(claim_sync->view->store, prefix, note_due, claim_sync);
+        const size_t prefix_bytes = strlen(model_key_format(&key, prefix)) - 1;
+        prefix[prefix_bytes] = '\0';
+        STORE_OBJECTS_FOREACH (pvc, claim_sync->view->store, prefix)
+            if (!note_due(claim_sync, pvc, pvc->key + prefix_bytes))
+                break;
     }
     size_t done_count = 0;
     for (; done_count < claim_sync->due_count && !object_writer_is_spent(claim_sync->writer);
@@ -376,16 +368,19 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         workload_apply_autoscaling(view->store, view->object->key, &claim_sync.spec);
         memcpy(claim_sync.key, view->object->key, strlen(view->object->key) + 1);
         memcpy(claim_sync.uid, view->object->uid, sizeof(claim_sync.uid));
-        claim_sync.json = model_body_parse(view->object->body);
-        claim_sync.deletes_when_deleted = deletes(&claim_sync, "whenDeleted");
-        claim_sync.deletes_when_scaled = deletes(&claim_sync, "whenScaled");
+        KUBE_LOCAL(stateful_set, set, view->object->body);
+        claim_sync.set = set->spec;
+        claim_sync.deletes_when_deleted =
+            set->spec->persistent_volume_claim_retention_policy->when_deleted ==
+            KUBE_RECLAIM_DELETE;
+        claim_sync.deletes_when_scaled =
+            set->spec->persistent_volume_claim_retention_policy->when_scaled == KUBE_RECLAIM_DELETE;
         /* Marks cannot wait: a new set may adopt a pod and remove it at once. */
         apply_retention_policy(&claim_sync);
         if (!waits)
             create_pvcs(&claim_sync);
         if (waits)
             requeue_after(&claim_sync, begin_wall_ms - view->now.wall_ms);
-        json_decref(claim_sync.json);
     }
     model_workload_fini(&claim_sync.spec);
     return claim_sync.again_boot_ms;

@@ -54,7 +54,8 @@ bool attachment_object_delete(const struct reconcile_context *ctx,
                               const struct store_object *object, const char *driver);
 /* Returns one other than `kept_key` for the PersistentVolume, or with `is_any` for any that has its
  * handle. NULL if there is none. O(all VolumeAttachments). */
-const struct store_object *attachment_object_find(const struct store *store, const json_t *volume,
+const struct store_object *attachment_object_find(const struct store *store,
+                                                  const struct kube_persistent_volume *volume,
                                                   bool is_any, const char *kept_key);
 
 /* ---- attachment_pins.c: the copy of a pin in the PersistentVolume */

@@ -1,12 +1,10 @@
 /* The PVCs of CSI drivers, from the request for a volume to the start of a pod. */
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "claims/external.h"
 #include "claims/matching.h"
 #include "claims/siblings.h"
 #include "controllers/storage_classes.h"
 #include "csi.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/storage_class.h"
@@ -21,17 +19,18 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
     if (self == NULL || !driver_of(class, driver))
         return true;
-    json_auto_t *json = model_body_parse(pvc->body);
-    const json_t *annotations = field_at(json, "metadata.annotations");
     /* A PVC that waits for a pod gets only the first annotation, which keeps it from getting a
      * local disk if its class is deleted. The second one shows that a node has been selected. */
-    const char *name = pod == NULL && !model_class_decode(class->body).is_immediate
-                           ? MODEL_ANNOTATION_PROVISIONER
-                           : MODEL_ANNOTATION_PROVISIONER_BETA;
-    const bool is_requested = strcmp(json_text(json_object_get(annotations, name)), driver) == 0;
+    const char *name =
+        pod == NULL && !model_class_decode(KUBE_OF(storage_class, class)).is_immediate
+            ? MODEL_ANNOTATION_PROVISIONER
+            : MODEL_ANNOTATION_PROVISIONER_BETA;
+    const bool is_requested =
+        strcmp(model_pairs_text(&KUBE_METADATA(pvc)->annotations, name), driver) == 0;
     const bool selects = pod != NULL && siblings_selected_node(ctx->view, pvc) == NULL;
     if (is_requested && !selects)
         return true;
+    json_auto_t *json = model_body_parse(pvc->body);
     if (selects) {
         /* A provisioner removes the selected node if it cannot create the volume there. */
         if (is_requested && memcmp(pod->selected_uid, pvc->uid, sizeof(pvc->uid)) == 0 &&

@@ -5,8 +5,8 @@
 #include "base/minmax.h"
 #include "controllers/csi.h"
 #include "csi.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -18,16 +18,16 @@
 #define RELEASE_CHECK_MS 2000
 
 /* Returns false if the volume's claimRef has no UID. */
-static bool read_claim_ref(const json_t *volume, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX],
+static bool read_claim_ref(const struct kube_persistent_volume *volume,
+                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX],
                            uint8_t ret_uid[static 16])
 {
     struct model_key key;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
-                       field_text(volume, "spec.claimRef.namespace"),
-                       field_text(volume, "spec.claimRef.name")))
+                       volume->spec->claim_ref->namespace_name, volume->spec->claim_ref->name))
         return false;
     (void)model_key_format(&key, ret_key);
-    return model_uid_parse(field_text(volume, "spec.claimRef.uid"), ret_uid);
+    return model_uid_parse(volume->spec->claim_ref->uid, ret_uid);
 }
 
 bool control_pv_is_bound(const struct store *store, const struct store_object *object)
@@ -36,7 +36,7 @@ bool control_pv_is_bound(const struct store *store, const struct store_object *o
     uint8_t uid[16];
     if (model_key_kind(object->key) != &model_kind_persistentvolume)
         return false;
-    json_auto_t *volume = model_body_parse(object->body);
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, object);
     const struct store_object *pvc =
         model_volume_is_external(volume) && read_claim_ref(volume, key, uid)
             ? store_object(store, key)
@@ -50,15 +50,15 @@ static boot_ms_t release_external(const struct object_view *view,
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16];
     buf_auto_t unprotected = BUF_INIT;
-    json_auto_t *volume = model_body_parse(view->object->body);
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, view->object);
     if (!model_volume_is_external(volume) || control_pv_is_bound(view->store, view->object))
         return BOOT_MS_NEVER;
     model_deletion_release(view->object->body, MODEL_FINALIZER_PV_PROTECTION, &unprotected);
     json_auto_t *next = model_body_parse(bytes_of_buf(&unprotected));
     if (read_claim_ref(volume, key, uid) && store_is_deleted(view->store, key, uid))
-        model_annotate(next, MODEL_ANNOTATION_RELEASED,
-                       json_incref(field_at(volume, "spec.claimRef.uid")));
-    if (json_equal(next, volume))
+        model_annotate(next, MODEL_ANNOTATION_RELEASED, json_string(volume->spec->claim_ref->uid));
+    json_auto_t *current = model_body_parse(view->object->body);
+    if (json_equal(next, current))
         return BOOT_MS_NEVER;
     if (!object_writer_has_missed_objects(writer))
         object_submit_if_current(writer->ctx, view->object, next);
@@ -84,11 +84,14 @@ void external_volumes_finish_expansion(const struct reconcile_context *ctx,
         return;
     const struct store_object *stored = driver_status_of(store, pvc);
     json_auto_t *body = model_body_parse(stored->body);
-    json_t *status = json_object_get(body, "status");
-    json_t *conditions = json_object_get(status, "conditions");
-    for (size_t i = json_array_size(conditions); i-- > 0;)
-        if (is_resize_condition(field_text(json_array_get(conditions, i), "type")))
-            (void)json_array_remove(conditions, i);
+    const struct kube_driver_record *record = KUBE_OF(driver_record, stored);
+    json_auto_t *status = slice_parse(record->status->json);
+    json_auto_t *conditions = json_array();
+    KUBE_FOREACH (condition, record->status->conditions)
+        if (!is_resize_condition(condition->type))
+            (void)json_array_append_new(conditions, slice_parse(condition->json));
+    (void)json_object_set(body, "status", status);
+    (void)json_object_set(status, "conditions", conditions);
     if (json_array_size(conditions) == 0)
         (void)json_object_del(status, "conditions");
     (void)json_object_del(status, "allocatedResourceStatuses");
@@ -97,8 +100,8 @@ void external_volumes_finish_expansion(const struct reconcile_context *ctx,
         json_pack("{s:s}", "storage",
                   model_quantity_format_whole(attachment->expanded_bytes, size)));
     /* The PVC's resourceVersion must rise (model/object/status_register.h). */
-    const uint64_t after_ms = max_u64((uint64_t)field_number(body, "after", 0) + 1,
-                                      max_u64(stored->version.hlc, pvc->version.hlc) >> 16);
+    const uint64_t after_ms =
+        max_u64((uint64_t)record->after + 1, max_u64(stored->version.hlc, pvc->version.hlc) >> 16);
     (void)json_object_set_new(body, "after", json_integer((json_int_t)after_ms));
     (void)json_object_del(body, "written");
     object_submit_if_current(ctx, stored, body);

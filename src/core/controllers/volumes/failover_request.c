@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "model/encoding/json_field.h"
 #include "replication.h"
 
 /* A request lapses unless the client repeats it within this time. */
@@ -114,12 +113,13 @@ json_t *control_failover_plan(struct control *control, const struct control_view
 
 /* Checks that the plan still describes a volume that is on another node. */
 static int check_claim(const struct control *control, const struct group_volume *volume,
-                       const json_t *claim, bool node_is_off, struct error *error)
+                       const struct kube_failover_plan_claim *claim, bool node_is_off,
+                       struct error *error)
 {
     const struct model_binding *binding = &volume->binding;
     const struct tracked_volume *tracked = tracked_find(control, volume->key, binding->claim_uid);
-    if (claim == NULL || field_number(claim, "epoch", -1) != binding->epoch ||
-        strcmp(field_text(claim, "from"), binding->node_name) != 0)
+    if (claim == NULL || !claim->has_epoch || claim->epoch != binding->epoch ||
+        strcmp(claim->from, binding->node_name) != 0)
         return error_set(
             error, ERROR_CONFLICT,
             "PVC %.100s has changed meanwhile and is on node %s; run the command again",
@@ -138,13 +138,14 @@ static int check_claim(const struct control *control, const struct group_volume 
 }
 
 static int check_request(const struct control *control, const struct control_view *view,
-                         const struct volume_group *group, const json_t *claims, bool node_is_off,
-                         struct error *error)
+                         const struct volume_group *group, const struct kube_failover_plan *plan,
+                         bool node_is_off, struct error *error)
 {
     bool has_begun = false;
     for (size_t i = 0; i < group->count; i++) {
         const struct group_volume *volume = &group->volumes[i];
-        const json_t *claim = field_find(claims, "name", name_of(volume));
+        const struct kube_failover_plan_claim *claim =
+            KUBE_FIND(plan->claims, name, name_of(volume));
         if (volume->binding.node == control->config.node)
             has_begun = has_begun || claim != NULL;
         else if (check_claim(control, volume, claim, node_is_off, error) < 0)
@@ -157,10 +158,10 @@ static int check_request(const struct control *control, const struct control_vie
 static struct volume_group *find_requested(struct control *control, const struct control_view *view,
                                            const struct volume_event *request, struct error *error)
 {
-    const json_t *claims = json_object_get(request->plan, "claims");
+    KUBE_LOCAL_TREE(failover_plan, plan, request->plan);
     struct volume_group *group = find_group(control, view, request->claim_key, error);
     if (group == NULL ||
-        check_request(control, view, group, claims, request->node_is_off, error) == 0)
+        check_request(control, view, group, plan, request->node_is_off, error) == 0)
         return group;
     group_free(group);
     return NULL;
@@ -171,17 +172,18 @@ void failover_take_request(struct control *control, const struct control_view *v
 {
     struct error ignored = ERROR_INIT; /* `control_failover_progress` reports it. */
     struct volume_group *group = find_requested(control, view, request, &ignored);
+    KUBE_LOCAL_TREE(failover_plan, plan, request->plan);
     for (size_t i = 0; group != NULL && i < group->count; i++) {
         const struct group_volume *member = &group->volumes[i];
         const struct model_binding *binding = &member->binding;
         if (binding->node == control->config.node && !binding->promoting)
             continue;
         struct tracked_volume *volume = tracked_ensure(control, member->key, binding->claim_uid);
-        const json_t *claim =
-            field_find(json_object_get(request->plan, "claims"), "name", name_of(member));
+        const struct kube_failover_plan_claim *claim =
+            KUBE_FIND(plan->claims, name, name_of(member));
         if (binding->node != control->config.node) {
             volume->requested_until_boot_ms = view->now.boot_ms + REQUEST_MS;
-            volume->promised_wall_ms = (wall_ms_t)field_number(claim, "instantMs", 0);
+            volume->promised_wall_ms = claim != NULL ? (wall_ms_t)claim->instant_ms : 0;
             volume->off_node = request->node_is_off ? binding->node : 0;
         }
     }

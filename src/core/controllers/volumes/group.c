@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "claims/matching.h"
 #include "claims/siblings.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
@@ -16,9 +17,8 @@
 void group_read_policy(const struct store *store, const struct store_object *pvc,
                        struct model_volume_policy *ret_policy)
 {
-    const struct store_object *class = control_class_of(store, pvc);
-    model_volume_policy_decode(
-        pvc->body, class != NULL ? class->body : (struct bytes){.data = NULL}, ret_policy);
+    model_volume_policy_decode(KUBE_OF(persistent_volume_claim, pvc),
+                               KUBE_OF(storage_class, control_class_of(store, pvc)), ret_policy);
 }
 
 void group_read_plan(const struct store *store, const char *pvc_key, const uint8_t uid[static 16],
@@ -27,7 +27,7 @@ void group_read_plan(const struct store *store, const char *pvc_key, const uint8
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object =
         model_replication_key(pvc_key, uid, key) ? store_object(store, key) : NULL;
-    if (object == NULL || !model_replication_read(object->body, ret_plan))
+    if (!MODEL_REPLICATION_OF(object, ret_plan))
         *ret_plan = (struct model_replication){.node = 0};
 }
 
@@ -40,7 +40,7 @@ bool group_replica(const struct store *store, const struct group_volume *volume,
             ? store_object(store, key)
             : NULL;
     *ret_replica = (struct model_replica){.node = 0};
-    return object != NULL && model_replica_read(object->body, ret_replica);
+    return object != NULL && MODEL_REPLICA_OF(object, ret_replica);
 }
 
 /* ---- Volumes */
@@ -49,18 +49,12 @@ bool group_replica(const struct store *store, const struct group_volume *volume,
 static bool is_managed(const struct store *store, const struct model_binding *binding)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    struct model_pv pv = {.is_provisioned = false};
+    struct model_pv pv;
     model_binding_volume_name(binding->claim_uid, text);
     if (strcmp(binding->volume, text) == 0)
         return true;
-    const struct store_object *object =
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
-            ? store_object(store, model_key_format(&key, text))
-            : NULL;
-    bool managed = object != NULL && model_pv_decode(object->body, &pv) && pv.is_provisioned;
-    model_pv_fini(&pv);
-    return managed;
+    return model_pv_decode(KUBE_OF(persistent_volume, pv_find(store, binding->volume)), &pv) &&
+           pv.is_provisioned;
 }
 
 static void add_settings(const struct store *store, struct volume_group *group,
@@ -68,9 +62,9 @@ static void add_settings(const struct store *store, struct volume_group *group,
 {
     struct model_volume_policy policy;
     struct model_claim claim;
-    if (model_claim_decode(pvc->body, &claim) && claim.size_bytes < UINT64_MAX - group->size_bytes)
+    if (model_claim_decode(KUBE_OF(persistent_volume_claim, pvc), &claim) &&
+        claim.size_bytes < UINT64_MAX - group->size_bytes)
         group->size_bytes += claim.size_bytes;
-    model_claim_fini(&claim);
     group_read_policy(store, pvc, &policy);
     bool is_first = group->replicas == 0;
     if (policy.replicas == 0 && group->count > 1)

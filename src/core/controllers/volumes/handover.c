@@ -22,8 +22,7 @@ static bool may_be_leased_here(const struct control *control, const struct store
     const uint8_t *uid = claim->binding.claim_uid;
     const struct store_object *object =
         model_binding_key(claim->key, uid, key) ? store_object(store, key) : NULL;
-    if (object == NULL || !model_binding_read(object->body, &binding) ||
-        binding.node != control->config.node)
+    if (!MODEL_BINDING_OF(object, &binding) || binding.node != control->config.node)
         return false;
     group_read_plan(store, claim->key, uid, &plan);
     return binding.leased || plan.fails_over;

@@ -4,10 +4,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
-#include "model/encoding/json_search.h"
 #include "model/object/key_namespace.h"
 #include "replication.h"
 #include "store/deleted_version.h"
@@ -19,7 +18,7 @@
 #define RESERVED_REFRESHES_MAX 16
 /* A failed task is retried with exponential backoff, and at least once per interval. */
 #define RETRY_MS     1000
-#define RETRY_MS_MAX 300000
+#define RETRY_MS_MAX 512000
 /* A replica that is no longer listed stays this long, in case it is listed again. */
 #define SURPLUS_MS 30000
 /* A replica of which nothing is known is given up after this time. For as long, a node that was
@@ -44,8 +43,7 @@ static bool is_source_outdated(const struct store *store, const struct group_vol
     const struct store_object *object = model_binding_key(claim->key, claim->binding.claim_uid, key)
                                             ? store_object(store, key)
                                             : NULL;
-    return object != NULL && model_binding_read(object->body, &published) &&
-           published.node != claim->binding.node;
+    return MODEL_BINDING_OF(object, &published) && published.node != claim->binding.node;
 }
 
 /* Returns the idle period of the node that the binding names, or 0. The plan may be another's. */
@@ -63,9 +61,7 @@ static bool lacks_last_writes(const struct tracked_volume *volume)
 static bool is_backing_off(const struct reconcile_context *ctx, const struct tracked_volume *volume)
 {
     const struct local_replica *replica = &volume->replica;
-    uint64_t pause_ms = RETRY_MS;
-    for (uint32_t i = 1; i < replica->failures_count && pause_ms < RETRY_MS_MAX; i++)
-        pause_ms *= 2;
+    uint64_t pause_ms = backoff_ms(max_u64(replica->failures_count, 1), RETRY_MS, RETRY_MS_MAX);
     if (volume->plan.node != 0 && pause_ms > volume->plan.interval_ms)
         pause_ms = volume->plan.interval_ms;
     /* What made a refresh fail, such as a hook or a busy file, may have ended with the pod. */
@@ -209,30 +205,18 @@ void replica_take_orphans(struct control *control, const struct replica_orphan *
 
 /* ---- The former volume of this node (docs/adr/0267) */
 
-struct failover_search {
-    char mark[32];
-    struct model_failover last;
-};
-
-static bool note_failover(void *context, const struct store_object *object)
-{
-    struct failover_search *search = context;
-    struct model_replica replica;
-    if (model_json_contains(object->body, search->mark, 1) &&
-        model_replica_read(object->body, &replica) && replica.failover.epoch > search->last.epoch)
-        search->last = replica.failover;
-    return true;
-}
-
 struct model_failover replica_find_failover(const struct store *store, const char *claim_key,
                                             const uint8_t claim_uid[static 16], uint64_t node)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct failover_search search = {.last.epoch = 0};
-    (void)snprintf(search.mark, sizeof(search.mark), "\"from\":\"%016" PRIx64, node);
+    struct model_failover last = {.epoch = 0};
+    struct model_replica replica;
     if (model_replica_key(claim_key, claim_uid, 0, prefix))
-        store_each_object(store, prefix, note_failover, &search);
-    return search.last;
+        STORE_OBJECTS_FOREACH (object, store, prefix)
+            if (MODEL_REPLICA_OF(object, &replica) && node != 0 &&
+                replica.failover.promoted.source == node && replica.failover.epoch > last.epoch)
+                last = replica.failover;
+    return last;
 }
 
 /* Returns true while the former volume may yet become the replica, so no other must be made. */
@@ -413,10 +397,8 @@ static bool note_policy(const struct store *store, struct tracked_volume *volume
             ? store_object(store, model_key_format(&key, ret_key))
             : NULL;
     if (pv != NULL && pv->version.hlc != volume->replica.policy_hlc) {
-        json_auto_t *json = model_body_parse(pv->body);
         volume->replica.policy_hlc = pv->version.hlc;
-        volume->replica.policy_deletes =
-            strcmp(field_text(json, "spec.persistentVolumeReclaimPolicy"), "Delete") == 0;
+        volume->replica.policy_deletes = model_pv_deletes_data(KUBE_OF(persistent_volume, pv));
     }
     return pv != NULL;
 }

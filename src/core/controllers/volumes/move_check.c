@@ -17,27 +17,17 @@ bool mounter_mounts(const struct control_view *view, const struct mounter *mount
     return false;
 }
 
-struct activity {
-    uint32_t ordinal;
-    bool found;
-};
-
-static bool find_unfinished(void *context, const struct store_assignment_brief *pvc)
-{
-    struct activity *activity = context;
-    const struct pod_info pod_info = pod_info_of(pvc);
-    activity->found = pvc->ordinal == activity->ordinal && !pod_info_is_finished(&pod_info);
-    return !activity->found;
-}
-
 bool mounter_needs_data(const struct control_view *view, const struct mounter *mounter)
 {
-    struct activity activity = {.ordinal = mounter->ordinal};
     const struct controller *controller = mounter->workload->controller;
     if (!controller->runs_to_completion && !model_kind_info(mounter->spec->kind)->standalone)
         return controller_wants(controller, mounter->spec, mounter->ordinal);
-    store_each_assignment_brief_of(view->store, mounter->workload->uid, find_unfinished, &activity);
-    return activity.found;
+    STORE_BRIEFS_FOREACH (pod, view->store, .workload_uid = mounter->workload->uid) {
+        const struct pod_info pod_info = pod_info_of(pod);
+        if (pod->ordinal == mounter->ordinal && !pod_info_is_finished(&pod_info))
+            return true;
+    }
+    return false;
 }
 
 static void report_companion(const struct control_view *view, const struct store_object *pvc,

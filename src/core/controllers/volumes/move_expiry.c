@@ -6,7 +6,6 @@
 
 #include "binding_changes.h"
 #include "controllers/volume_moves.h"
-#include "model/encoding/json_search.h"
 #include "model/object/owner.h"
 
 /* A move expires unless its client renews it within this time. Clients do so several times per
@@ -22,27 +21,24 @@ struct move_search {
     uint32_t revision;
 };
 
-static bool note_move(void *context, const struct store_object *object)
+static void note_move(struct move_search *search, const struct store_object *object)
 {
-    struct move_search *search = context;
     struct model_binding binding;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    if (!model_json_contains(object->body, MOVE_MARK, 7) ||
-        !model_binding_read(object->body, &binding) ||
+    if (!MODEL_BINDING_OF(object, &binding) || binding.moving_to == 0 ||
         (binding.node != search->self && binding.moving_to != search->self))
-        return true;
+        return;
     search->has_moves = true;
     const struct store_object *pvc = model_owners_of(object->body, owners) > 0
                                          ? store_object(search->view->store, owners[0].key)
                                          : NULL;
     if (pvc == NULL || memcmp(pvc->uid, binding.claim_uid, sizeof(pvc->uid)) != 0 ||
         (binding.moving_to != search->self && member_of(search->view, binding.moving_to) != NULL))
-        return true;
+        return;
     if (object->version.hlc > search->newest_hlc)
         search->newest_hlc = object->version.hlc;
     search->claim_key = pvc->key;
     search->revision = binding.revision;
-    return true;
 }
 
 static bool is_finishing_a_move(const struct replication *replication)
@@ -86,8 +82,9 @@ void move_expiry_run(const struct reconcile_context *ctx)
     if (!ctx->view->is_synced || (expiry->change != NULL && (expiry->change->state != CHANGE_DONE ||
                                                              !report_expiry(ctx, expiry))))
         return;
-    store_each_object(ctx->view->store, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
-                      note_move, &search);
+    STORE_OBJECTS_FOREACH (object, ctx->view->store,
+                           model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+        note_move(&search, object);
     if (search.newest_hlc > expiry->newest_hlc || is_finishing_a_move(ctx->control->replication))
         expiry->renewed_boot_ms = now_boot_ms;
     expiry->newest_hlc = search.newest_hlc;

@@ -3,8 +3,7 @@
  * the data, so a cancellation, another move or a failover in between makes the move fail. */
 #include "base/assert.h"
 #include "binding_changes.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
+#include "claims/matching.h"
 
 static enum binding_decision reject_move(struct error *error, const char *message)
 {
@@ -15,28 +14,20 @@ static enum binding_decision reject_move(struct error *error, const char *messag
 /* Returns true if Shoal manages the volume's directory. User-created volumes must not be moved. */
 static bool is_managed(const struct store *store, const struct model_binding *binding)
 {
-    char own[MODEL_NAME_CHARS_MAX + 1], text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
+    char own[MODEL_NAME_CHARS_MAX + 1];
     model_binding_volume_name(binding->claim_uid, own);
-    if (strcmp(binding->volume, own) == 0)
-        return true;
-    const struct store_object *pv =
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
-            ? store_object(store, model_key_format(&key, text))
-            : NULL;
-    json_auto_t *json = pv != NULL ? model_body_parse(pv->body) : NULL;
-    return strcmp(field_text(json, "spec.csi.driver"), MODEL_VOLUME_DRIVER) == 0;
+    return strcmp(binding->volume, own) == 0 ||
+           strcmp(KUBE_OF(persistent_volume, pv_find(store, binding->volume))->spec->csi->driver,
+                  MODEL_VOLUME_DRIVER) == 0;
 }
 
 static bool fits_on_disk(const struct decision_input *input, const struct control_member *member)
 {
     const struct store_object *object = store_object(input->view->store, input->change->claim.key);
-    struct model_claim pvc = {.size_bytes = 0};
+    struct model_claim pvc;
     uint64_t disk_bytes = member->record->capacity.ephemeral_bytes;
-    bool known = object != NULL && model_claim_decode(object->body, &pvc);
-    bool fits = !known || disk_bytes == 0 || pvc.size_bytes <= disk_bytes;
-    model_claim_fini(&pvc);
-    return fits;
+    return !model_claim_decode(KUBE_OF(persistent_volume_claim, object), &pvc) || disk_bytes == 0 ||
+           pvc.size_bytes <= disk_bytes;
 }
 
 static bool is_alive(const struct control_view *view, uint64_t node)

@@ -6,8 +6,8 @@
 #include "claims/matching.h"
 #include "control_internal.h"
 #include "controllers/storage_classes.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/annotation.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
@@ -33,11 +33,9 @@ static bool was_deleted(const struct store *store, const char *volume)
 static const char *reclaim_policy(const struct store *store, const struct store_object *pvc,
                                   const char *volume)
 {
-    if (was_deleted(store, volume))
-        return "Retain";
-    const struct store_object *object = control_class_of(store, pvc);
-    json_auto_t *class = object != NULL ? model_body_parse(object->body) : NULL;
-    bool retains = strcmp(field_text(class, "reclaimPolicy"), "Retain") == 0;
+    const bool retains =
+        was_deleted(store, volume) ||
+        KUBE_OF(storage_class, control_class_of(store, pvc))->reclaim_policy == KUBE_RECLAIM_RETAIN;
     return retains ? "Retain" : "Delete";
 }
 
@@ -51,25 +49,43 @@ static json_t *affinity_of(const struct model_binding *binding)
                            "values", binding->node_name);
 }
 
-static json_t *volume_of(const struct store *store, const struct store_object *pvc,
-                         const struct model_binding *binding)
+static json_t *claim_ref_to(const struct store_object *pvc)
 {
     struct model_key key;
     char uid[MODEL_UID_TEXT_BYTES];
-    json_auto_t *json = model_body_parse(pvc->body);
-    json_t *spec = json_object_get(json, "spec");
     (void)model_key_parse(pvc->key, &key);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion", "v1", "kind",
+                     "PersistentVolumeClaim", "name", key.name, "namespace", key.namespace_name,
+                     "uid", model_uid_format(pvc->uid, uid));
+}
+
+static json_t *capacity_for(const struct store_object *pvc)
+{
+    const struct model_pairs *requests =
+        &KUBE_OF(persistent_volume_claim, pvc)->spec->resources->requests;
+    return json_pack("{s:s*}", "storage", model_pairs_get(requests, "storage"));
+}
+
+static json_t *volume_of(const struct store *store, const struct store_object *pvc,
+                         const struct model_binding *binding)
+{
+    const struct kube_persistent_volume_claim_spec *spec =
+        KUBE_OF(persistent_volume_claim, pvc)->spec;
     return json_pack(
-        "{s:s, s:s, s:{s:s}, s:{s:{s:O*}, s:O*, s:{s:s, s:s, s:s, s:s, s:s}, s:s, s:O*,"
-        " s:{s:s, s:s}, s:o*}}",
-        "apiVersion", "v1", "kind", "PersistentVolume", "metadata", "name", binding->volume, "spec",
-        "capacity", "storage", field_at(spec, "resources.requests.storage"), "accessModes",
-        json_object_get(spec, "accessModes"), "claimRef", "apiVersion", "v1", "kind",
-        "PersistentVolumeClaim", "name", key.name, "namespace", key.namespace_name, "uid",
-        model_uid_format(pvc->uid, uid), "persistentVolumeReclaimPolicy",
+        "{s:s, s:s, s:{s:s}, s:{s:o, s:o*, s:o, s:s, s:s*, s:{s:s, s:s}, s:o*}}", "apiVersion",
+        "v1", "kind", "PersistentVolume", "metadata", "name", binding->volume, "spec", "capacity",
+        capacity_for(pvc), "accessModes", model_access_modes_encode(spec->access_modes), "claimRef",
+        claim_ref_to(pvc), "persistentVolumeReclaimPolicy",
         reclaim_policy(store, pvc, binding->volume), "storageClassName",
-        json_object_get(spec, "storageClassName"), "csi", "driver", MODEL_VOLUME_DRIVER,
-        "volumeHandle", binding->volume, "nodeAffinity", affinity_of(binding));
+        spec->has_storage_class_name ? spec->storage_class_name : NULL, "csi", "driver",
+        MODEL_VOLUME_DRIVER, "volumeHandle", binding->volume, "nodeAffinity", affinity_of(binding));
+}
+
+static json_t *with_claim_ref(const struct store_object *pv, json_t *claim_ref)
+{
+    json_t *volume = model_body_parse(pv->body);
+    model_spec_set(volume, "claimRef", claim_ref);
+    return volume;
 }
 
 /* Sets the volume's claimRef. A retained volume records its new PVC, so that it is not free for
@@ -80,30 +96,23 @@ static void set_claim_ref(const struct object_view *view, const struct object_wr
 {
     struct model_key key;
     const struct store_object *object = pv_find(view->store, binding->volume);
-    json_auto_t *volume = object != NULL ? model_body_parse(object->body) : NULL;
-    if (field_at(volume, "spec.csi") != NULL && field_at(volume, "spec.claimRef.uid") == NULL) {
-        json_auto_t *created = volume_of(view->store, pvc, binding);
-        (void)json_object_set(json_object_get(volume, "spec"), "claimRef",
-                              field_at(created, "spec.claimRef"));
-        object_change(writer, json_incref(volume));
-    } else if (volume != NULL && field_at(volume, "spec.claimRef") == NULL &&
-               model_key_parse(pvc->key, &key)) {
-        (void)json_object_set_new(json_object_get(volume, "spec"), "claimRef",
-                                  json_pack("{s:s}", "namespace", key.namespace_name));
-        object_change(writer, json_incref(volume));
-    }
+    const struct kube_persistent_volume_spec *spec = KUBE_OF(persistent_volume, object)->spec;
+    if (!spec->is_set || spec->invalid_field != NULL)
+        return;
+    if (spec->csi->is_set && spec->claim_ref->uid[0] == '\0')
+        object_change(writer, with_claim_ref(object, claim_ref_to(pvc)));
+    else if (!spec->claim_ref->is_set && model_key_parse(pvc->key, &key))
+        object_change(writer,
+                      with_claim_ref(object, json_pack("{s:s}", "namespace", key.namespace_name)));
 }
 
 static bool has_outgrown(const struct store_object *pvc, const struct store_object *pv)
 {
-    struct model_claim claim = {.size_bytes = 0};
-    struct model_pv volume = {.size_bytes = 0};
-    const bool is_larger = model_claim_decode(pvc->body, &claim) &&
-                           model_pv_decode(pv->body, &volume) &&
-                           claim.size_bytes > volume.size_bytes;
-    model_claim_fini(&claim);
-    model_pv_fini(&volume);
-    return is_larger;
+    struct model_claim claim;
+    struct model_pv volume;
+    return model_claim_decode(KUBE_OF(persistent_volume_claim, pvc), &claim) &&
+           model_pv_decode(KUBE_OF(persistent_volume, pv), &volume) &&
+           claim.size_bytes > volume.size_bytes;
 }
 
 /* Raises the capacity of a provisioned volume to its PVC's request, and adds the node of one that
@@ -112,20 +121,20 @@ static boot_ms_t update_volume(const struct object_view *view, const struct obje
                                const struct store_object *pvc, const struct model_binding *binding)
 {
     const struct store_object *pv = pv_find_claimed(view->store, binding->volume, pvc->key);
-    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
-    json_t *spec = json_object_get(volume, "spec");
-    if (json_object_get(spec, "csi") == NULL || model_volume_is_external(volume))
+    const struct kube_persistent_volume_spec *spec = KUBE_OF(persistent_volume, pv)->spec;
+    if (!spec->csi->is_set || model_driver_is_external(spec->csi->driver))
         return BOOT_MS_NEVER;
     const bool grows = has_outgrown(pvc, pv);
-    const bool lacks_node = binding->node != 0 && json_object_get(spec, "nodeAffinity") == NULL;
+    const bool lacks_node = binding->node != 0 && !spec->node_affinity->is_set;
     if (!grows && !lacks_node)
         return BOOT_MS_NEVER;
-    json_auto_t *wanted = volume_of(view->store, pvc, binding);
+    json_auto_t *volume = model_body_parse(pv->body);
     if (grows)
-        (void)json_object_set(spec, "capacity", field_at(wanted, "spec.capacity"));
+        model_spec_set(volume, "capacity", capacity_for(pvc));
     if (lacks_node)
-        (void)json_object_set(spec, "nodeAffinity", field_at(wanted, "spec.nodeAffinity"));
-    object_submit_if_current(writer->ctx, pv, volume);
+        model_spec_set(volume, "nodeAffinity", affinity_of(binding));
+    if (volume != NULL) /* NULL would delete it. */
+        object_submit_if_current(writer->ctx, pv, volume);
     return view->now.boot_ms + UPDATE_CHECK_MS;
 }
 
@@ -135,13 +144,12 @@ static boot_ms_t claim_external(const struct object_view *view, const struct obj
                                 const struct store_object *pvc, const struct model_binding *binding)
 {
     const struct store_object *pv = pv_find(view->store, binding->volume);
-    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
-    if (pv == NULL || field_at(volume, "spec.claimRef.uid") != NULL)
+    const struct kube_object_reference *claim = KUBE_OF(persistent_volume, pv)->spec->claim_ref;
+    if (pv == NULL || claim->uid[0] != '\0' || claim->invalid_field != NULL)
         return BOOT_MS_NEVER;
-    json_auto_t *created = volume_of(view->store, pvc, binding);
-    (void)json_object_set(json_object_get(volume, "spec"), "claimRef",
-                          field_at(created, "spec.claimRef"));
-    object_submit_if_current(writer->ctx, pv, volume);
+    json_auto_t *volume = with_claim_ref(pv, claim_ref_to(pvc));
+    if (volume != NULL) /* NULL would delete it. */
+        object_submit_if_current(writer->ctx, pv, volume);
     return view->now.boot_ms + UPDATE_CHECK_MS;
 }
 
@@ -153,12 +161,12 @@ static boot_ms_t provide_volume(const struct object_view *view, const struct obj
     char own[MODEL_NAME_CHARS_MAX + 1], key[MODEL_KEY_TEXT_BYTES_MAX];
     if (object == NULL || pv_reservation_has_lapsed(view->store, pvc))
         return BOOT_MS_NEVER;
-    if (!model_binding_read(object->body, &binding)) {
+    if (!MODEL_BINDING_OF(object, &binding)) {
         binding = (struct model_binding){.node = 0};
-        if (!model_binding_read_volume(object->body, binding.volume))
+        if (!model_binding_read_volume(KUBE_OF(volume_binding, object), binding.volume))
             return BOOT_MS_NEVER;
     }
-    if (model_binding_is_external(object->body))
+    if (KUBE_OF(volume_binding, object)->spec->external)
         return claim_external(view, writer, pvc, &binding);
     model_binding_volume_name(pvc->uid, own);
     memcpy(key, pvc->key, strlen(pvc->key) + 1);
@@ -172,24 +180,25 @@ static boot_ms_t provide_volume(const struct object_view *view, const struct obj
 }
 
 /* Returns the version at which a provisioned volume's PVC was deleted, or 0. */
-static uint64_t pvc_deletion(const struct object_view *view, const json_t *volume)
+static uint64_t pvc_deletion(const struct object_view *view,
+                             const struct kube_persistent_volume *volume)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16];
-    bool deleted = model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
-                                 field_text(volume, "spec.claimRef.namespace"),
-                                 field_text(volume, "spec.claimRef.name")) &&
-                   model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
-                   store_is_deleted(view->store, model_key_format(&key, text), uid);
+    bool deleted =
+        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
+                      volume->spec->claim_ref->namespace_name, volume->spec->claim_ref->name) &&
+        model_uid_parse(volume->spec->claim_ref->uid, uid) &&
+        store_is_deleted(view->store, model_key_format(&key, text), uid);
     return deleted ? store_last_deletion(view->store, text) : 0;
 }
 
 static boot_ms_t reclaim(const struct object_view *view, const struct object_writer *writer)
 {
-    json_auto_t *volume = model_body_parse(view->object->body);
-    bool own = strcmp(field_text(volume, "spec.csi.driver"), MODEL_VOLUME_DRIVER) == 0;
-    bool deletes = strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Delete") == 0;
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, view->object);
+    bool own = strcmp(volume->spec->csi->driver, MODEL_VOLUME_DRIVER) == 0;
+    bool deletes = model_pv_deletes_data(volume);
     uint64_t hlc = own && deletes ? pvc_deletion(view, volume) : 0;
     if (hlc == 0)
         return BOOT_MS_NEVER;

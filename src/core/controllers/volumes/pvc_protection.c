@@ -101,8 +101,7 @@ static uint64_t find_only_node(const struct store *store, const char *pvc_key)
     const struct store_object *pvc = store_object(store, pvc_key);
     const struct store_object *object =
         pvc != NULL && model_binding_key(pvc_key, pvc->uid, key) ? store_object(store, key) : NULL;
-    return object != NULL && model_binding_read(object->body, &binding) && !binding.anywhere &&
-                   binding.moving_to == 0
+    return MODEL_BINDING_OF(object, &binding) && !binding.anywhere && binding.moving_to == 0
                ? binding.node
                : 0;
 }

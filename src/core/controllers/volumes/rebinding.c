@@ -11,12 +11,11 @@ static int check_unbound(const struct decision_input *input, const struct model_
                          struct error *error)
 {
     const struct store_object *object = store_object(input->view->store, input->change->claim.key);
-    struct model_claim pvc = {.size_bytes = 0};
+    struct model_claim pvc;
     struct model_binding published;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    bool is_plain =
-        model_claim_decode(object->body, &pvc) && pvc.volume[0] == '\0' && pvc.source[0] == '\0';
-    model_claim_fini(&pvc);
+    bool is_plain = model_claim_decode(KUBE_OF(persistent_volume_claim, object), &pvc) &&
+                    pvc.volume[0] == '\0' && pvc.source[0] == '\0';
     if (!is_plain)
         return error_set(error, ERROR_INVALID, NOT_PROVISIONED);
     if (!model_binding_key(object->key, object->uid, key))

@@ -4,20 +4,6 @@
 #include "binding_changes.h"
 #include "controllers/volume_moves.h"
 
-struct bound_search {
-    const struct control_view *view;
-    const char *claim_key;
-};
-
-static bool find_bound_pvc(void *context, const struct store_object *pvc)
-{
-    struct bound_search *search = context;
-    struct model_binding binding;
-    if (volumes_binding(search->view, pvc, &binding))
-        search->claim_key = pvc->key;
-    return search->claim_key == NULL;
-}
-
 /* Frees a change that is done. Returns true unless it must be repeated. */
 static bool end_restore(struct control *control, struct register_restore *restore)
 {
@@ -34,7 +20,8 @@ void register_restore_run(const struct reconcile_context *ctx)
 {
     struct register_restore *restore = &ctx->control->replication->restore;
     const struct control_view *view = ctx->view;
-    struct bound_search search = {.view = view};
+    struct model_binding binding;
+    const char *claim_key = NULL;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (restore->due_boot_ms > view->now.boot_ms)
         return;
@@ -49,11 +36,15 @@ void register_restore_run(const struct reconcile_context *ctx)
     restore->lineage = view->voter_lineage;
     restore->due_boot_ms = BOOT_MS_NEVER;
     if (restore->lineage != 0)
-        store_each_object_after(view->store,
-                                model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                                restore->after, find_bound_pvc, &search);
-    if (search.claim_key != NULL)
-        restore->change = binding_change_begin(ctx->control, search.claim_key,
+        STORE_OBJECTS_FOREACH (pvc, view->store,
+                               model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
+                               .after = restore->after)
+            if (volumes_binding(view, pvc, &binding)) {
+                claim_key = pvc->key;
+                break;
+            }
+    if (claim_key != NULL)
+        restore->change = binding_change_begin(ctx->control, claim_key,
                                                (struct volume_request){.verb = VOLUME_READ},
                                                &restore->due_boot_ms);
 }

@@ -199,40 +199,29 @@ static void explain(const struct survey *survey, struct model_replication *plan)
                        "node selector, tolerations and affinity");
 }
 
-struct sweep {
-    const struct control_view *view;
-    size_t count;
-    char gone[MODEL_KEY_TEXT_BYTES_MAX];
-};
-
-static bool note_replica(void *context, const struct store_object *object)
-{
-    struct sweep *sweep = context;
-    struct model_replica replica;
-    sweep->count++;
-    if (model_replica_read(object->body, &replica) && is_former_member(sweep->view, replica.node))
-        (void)snprintf(sweep->gone, sizeof(sweep->gone), "%s", object->key);
-    return true;
-}
-
 /* Publishes the plan, or deletes it once nothing is left of the volume's replication. Also deletes
  * what nodes that are no longer members have published. */
 static void publish(const struct reconcile_context *ctx, const struct group_volume *volume,
                     struct model_replication *plan)
 {
     const struct control_output *output = ctx->output;
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct sweep sweep = {.view = ctx->view};
+    char key[MODEL_KEY_TEXT_BYTES_MAX], gone[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    struct model_replica replica;
+    bool has_replicas = false;
     (void)model_replica_key(volume->key, volume->binding.claim_uid, 0, key);
-    store_each_object(ctx->view->store, key, note_replica, &sweep);
-    if (sweep.gone[0] != '\0')
-        (void)output->write_object(output->context, &(struct control_write){.key = sweep.gone});
+    STORE_OBJECTS_FOREACH (object, ctx->view->store, key) {
+        has_replicas = true;
+        if (MODEL_REPLICA_OF(object, &replica) && is_former_member(ctx->view, replica.node))
+            (void)snprintf(gone, sizeof(gone), "%s", object->key);
+    }
+    if (gone[0] != '\0')
+        (void)output->write_object(output->context, &(struct control_write){.key = gone});
     (void)model_replication_key(volume->key, volume->binding.claim_uid, key);
     const struct tracked_volume *tracked =
         tracked_find(ctx->control, volume->key, volume->binding.claim_uid);
     plan->epoch = volume->binding.epoch;
     plan->idle_id = tracked != NULL ? tracked->idle_id : 0;
-    if (plan->replicas > 0 || sweep.count > 0 || volume->binding.leased)
+    if (plan->replicas > 0 || has_replicas || volume->binding.leased)
         tracked_publish(ctx, volume, key, model_replication_encode(plan));
     else if (store_object(ctx->view->store, key) != NULL)
         (void)output->write_object(output->context, &(struct control_write){.key = key});

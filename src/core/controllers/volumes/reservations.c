@@ -22,7 +22,7 @@ static bool is_reserved_at_once(const struct store_object *class, const struct p
 {
     if (class == NULL || choice->is_named)
         return choice->kind == PV_FOUND;
-    const struct model_class settings = model_class_decode(class->body);
+    const struct model_class settings = model_class_decode(KUBE_OF(storage_class, class));
     return settings.is_immediate &&
            (choice->kind == PV_FOUND || (choice->kind == PV_NEW && settings.provisions));
 }

@@ -24,9 +24,8 @@ struct check {
 };
 
 /* Skips generated workloads, such as old ReplicaSets, because their owner's template counts. */
-static bool add_template(void *context, const struct store_object *object)
+static bool add_template(struct check *check, const struct store_object *object)
 {
-    struct check *check = context;
     struct model_workload spec;
     struct error ignored = ERROR_INIT;
     if (model_uid_is_generated(object->uid) ||
@@ -62,7 +61,7 @@ static bool mounts(const struct check *check, const struct model_workload *spec,
 static bool add_companion(struct check *check, const struct store_object *pvc)
 {
     struct model_binding binding;
-    struct model_claim claim = {.adopts = false};
+    struct model_claim claim;
     if (volumes_binding(check->view, pvc, &binding)) {
         if (binding.anywhere || binding.node == check->member->node)
             return true;
@@ -73,9 +72,9 @@ static bool add_companion(struct check *check, const struct store_object *pvc)
     for (size_t i = 0; i < check->group_count; i++)
         if (check->group[i] == pvc)
             return true;
-    if (check->group_count < GROUP_MAX && model_claim_decode(pvc->body, &claim) && claim.adopts)
+    if (check->group_count < GROUP_MAX &&
+        model_claim_decode(KUBE_OF(persistent_volume_claim, pvc), &claim) && claim.adopts)
         check->group[check->group_count++] = pvc;
-    model_claim_fini(&claim);
     return true;
 }
 
@@ -113,8 +112,10 @@ bool control_pvc_can_bind(const struct control_view *view, const char *pvc_key, 
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->pod_keys != NULL)
-            store_each_object(view->store, model_key_prefix(kind, key.namespace_name, prefix),
-                              add_template, check);
+            STORE_OBJECTS_FOREACH (object, view->store,
+                                   model_key_prefix(kind, key.namespace_name, prefix))
+                if (!add_template(check, object))
+                    break;
     }
     for (size_t i = 0; i < check->group_count && can; i++)
         for (size_t j = 0; j < check->templates_count && can; j++)

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "binding_changes.h"
 #include "csi.h"
-#include "model/encoding/json_search.h"
 #include "model/object/owner.h"
 #include "volumes/replication.h"
 
@@ -16,7 +15,7 @@
 
 static bool concerns(const struct store *store, const struct store_object *pvc, uint64_t self)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX], id[17];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_replication plan;
     struct model_volume_policy policy;
     struct model_binding binding;
@@ -27,44 +26,39 @@ static bool concerns(const struct store *store, const struct store_object *pvc, 
         return true;
     const struct store_object *object =
         model_binding_key(pvc->key, pvc->uid, key) ? store_object(store, key) : NULL;
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, self);
-    if (object == NULL || !model_json_contains(object->body, id, 0) ||
-        !model_binding_read(object->body, &binding) || binding.node != self || binding.anywhere)
+    if (!MODEL_BINDING_OF(object, &binding) || binding.node != self || binding.anywhere)
         return false;
     group_read_policy(store, pvc, &policy);
     return plan.node != 0 || binding.leased || binding.promoting || policy.replicas > 0;
 }
 
-struct change {
-    struct control *control;
-    const struct store *store;
-};
-
-static bool note_pvc(void *context, const struct store_object *pvc)
+static void note_pvc(struct control *control, const struct store *store,
+                     const struct store_object *pvc)
 {
-    const struct change *change = context;
-    struct control *control = change->control;
     if (tracked_find(control, pvc->key, pvc->uid) != NULL ||
-        concerns(change->store, pvc, control->config.node))
+        concerns(store, pvc, control->config.node))
         (void)tracked_ensure(control, pvc->key, pvc->uid);
-    return true;
 }
 
 struct rollback {
-    char self[17];
-    struct bytes current;
+    uint64_t self;
+    struct model_binding current;
     bool is_found;
 };
+
+static bool binding_names(const struct model_binding *binding, uint64_t node)
+{
+    return binding->node == node || binding->moving_to == node || binding->moved_from == node;
+}
 
 static bool find_later_revision(void *context, const struct store_object *version)
 {
     struct rollback *rollback = context;
-    struct model_binding current, earlier;
-    rollback->is_found = (model_json_contains(rollback->current, rollback->self, 0) ||
-                          model_json_contains(version->body, rollback->self, 0)) &&
-                         model_binding_read(rollback->current, &current) &&
-                         model_binding_read(version->body, &earlier) &&
-                         earlier.revision > current.revision;
+    struct model_binding earlier;
+    rollback->is_found = MODEL_BINDING_OF(version, &earlier) &&
+                         earlier.revision > rollback->current.revision &&
+                         (binding_names(&rollback->current, rollback->self) ||
+                          binding_names(&earlier, rollback->self));
     return !rollback->is_found;
 }
 
@@ -73,9 +67,9 @@ static bool find_later_revision(void *context, const struct store_object *versio
 static bool is_rolled_back(const struct store *store, const struct store_object *binding,
                            uint64_t self)
 {
-    struct rollback rollback = {.current = binding->body};
-    (void)snprintf(rollback.self, sizeof(rollback.self), "%016" PRIx64, self);
-    store_each_version(store, binding->key, find_later_revision, &rollback);
+    struct rollback rollback = {.self = self};
+    if (MODEL_BINDING_OF(binding, &rollback.current))
+        store_each_version(store, binding->key, find_later_revision, &rollback);
     return rollback.is_found;
 }
 
@@ -83,16 +77,17 @@ void replication_object_written(struct control *control, const struct store *sto
                                 const struct store_object *object)
 {
     const struct model_kind_info *kind = model_key_kind(object->key);
-    struct change change = {.control = control, .store = store};
     struct model_owner owners[MODEL_OWNERS_MAX];
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (kind == &model_kind_storageclass &&
-        model_json_contains(object->body, MODEL_VOLUME_REPLICAS, 5))
-        store_each_object(store, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                          note_pvc, &change);
+        model_pairs_get(&KUBE_OF(storage_class, object)->parameters, MODEL_VOLUME_REPLICAS) != NULL)
+        STORE_OBJECTS_FOREACH (pvc, store,
+                               model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+            note_pvc(control, store, pvc);
     if (kind == &model_kind_volumebinding && control->replication->changes_count > 0)
         control->replication->changes_due_boot_ms = 0; /* A copy may have become pointless. */
-    if (kind == &model_kind_volumebinding && model_json_contains(object->body, MOVE_MARK, 7))
+    if (kind == &model_kind_volumebinding &&
+        KUBE_OF(volume_binding, object)->spec->moving_to[0] != '\0')
         control->replication->expiry.due_boot_ms = 0;
     const bool is_doubted =
         kind == &model_kind_volumebinding && is_rolled_back(store, object, control->config.node);
@@ -104,7 +99,7 @@ void replication_object_written(struct control *control, const struct store *sto
         return;
     if (is_doubted)
         tracked_ensure(control, object->key, object->uid)->is_doubted = true;
-    (void)note_pvc(&change, object);
+    note_pvc(control, store, object);
 }
 
 void control_volume_event(struct control *control, const struct control_view *view,

@@ -88,9 +88,16 @@ bool model_replica_key(const char *claim_key, const uint8_t claim_uid[static 16]
 /* Both return a new reference to the object's `spec`. */
 json_t *model_replication_encode(const struct model_replication *replication);
 json_t *model_replica_encode(const struct model_replica *replica);
-/* Both take a canonical object, and return false if it is invalid. */
-bool model_replication_read(struct bytes canonical, struct model_replication *ret_replication);
-bool model_replica_read(struct bytes canonical, struct model_replica *ret_replica);
+/* Both return false if the record is invalid. */
+bool model_replication_decode(const struct kube_volume_replication_spec *spec,
+                              struct model_replication *ret_replication);
+bool model_replica_decode(const struct kube_volume_replica_spec *spec,
+                          struct model_replica *ret_replica);
+/* The same for a stored object, which may be NULL. */
+#define MODEL_REPLICATION_OF(object, ret)                                                          \
+    model_replication_decode(KUBE_OF(volume_replication, object)->spec, ret)
+#define MODEL_REPLICA_OF(object, ret)                                                              \
+    model_replica_decode(KUBE_OF(volume_replica, object)->spec, ret)
 
 bool model_replication_lists(const struct model_replication *replication, uint64_t node);
 /* Returns true if the binding shows that the volume has stayed on the node from which a replica got
@@ -102,7 +109,7 @@ bool model_replica_source_is_current(struct model_replica_source source, uint32_
  * missing if it is unknown. */
 json_t *model_failover_encode(const struct model_failover *failover);
 /* `json` may be NULL, which stands for no failover. */
-struct model_failover model_failover_decode(const json_t *json);
+struct model_failover model_failover_decode(const struct kube_volume_failover *record);
 /* Returns true within MODEL_FAILOVER_RECENT_MS of the failover, in either direction. */
 bool model_failover_is_recent(const struct model_failover *failover, wall_ms_t now_wall_ms);
 /* Appends a sentence that says where the volume has gone, and what may be lost. */

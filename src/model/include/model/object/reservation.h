@@ -2,11 +2,12 @@
 #ifndef SHOAL_MODEL_OBJECT_RESERVATION_H
 #define SHOAL_MODEL_OBJECT_RESERVATION_H
 
-#include "base/buf.h"
+#include "model/kube/kubernetes.h"
 
 /* Returns false if the claimRef or the class of `volume` no longer admits the PVC that has reserved
- * it. `volume` and `claim` are canonical. A volume that was provisioned for the PVC always does. */
-bool model_reservation_holds(struct bytes volume, struct bytes claim, const char *claim_key,
-                             const uint8_t claim_uid[static 16]);
+ * it. A volume that was provisioned for the PVC always does. */
+bool model_reservation_holds(const struct kube_persistent_volume *volume,
+                             const struct kube_persistent_volume_claim *claim,
+                             const char *claim_key, const uint8_t claim_uid[static 16]);
 
 #endif

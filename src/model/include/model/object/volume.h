@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "model/decode/workload.h"
 #include "model/kind.h"
+#include "model/kube/shoal.h"
 #include "model/table/column.h"
 #include "model/types.h"
 
@@ -93,15 +94,13 @@ const char *model_binding_register(const char *key, char text[static MODEL_BINDI
 bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
                        char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Builds the key of a PVC's reservation: a VolumeBinding that names a volume but no node, because
- * no pod has used the PVC yet (docs/adr/0193). `model_binding_read` rejects it. Clients see such a
+ * no pod has used the PVC yet (docs/adr/0193). MODEL_BINDING_OF rejects it. Clients see such a
  * PVC as Bound. Its binding, once it has one, overrides it. */
 bool model_reservation_key(const char *claim_key, const uint8_t claim_uid[static 16],
                            char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
-/* Reads the name of the volume from a canonical binding or reservation. */
-bool model_binding_read_volume(struct bytes canonical,
+/* Reads the name of the volume from a binding or reservation. */
+bool model_binding_read_volume(const struct kube_volume_binding *binding,
                                char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
-/* Returns true if a canonical binding or reservation names an external volume. */
-bool model_binding_is_external(struct bytes canonical);
 /* Builds the key of the provisioned PersistentVolume from the key of a binding or reservation.
  * Returns false for any other key. */
 bool model_binding_volume_key(const char *binding_key,
@@ -113,11 +112,13 @@ void model_binding_volume_name(const uint8_t claim_uid[static 16],
 /* Returns a new reference to the VolumeBinding's `spec`, which is also the register's value. */
 json_t *model_binding_encode(const struct model_binding *binding);
 /* Returns false if `spec` is not a valid binding. */
-bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding);
+bool model_binding_decode(const struct kube_volume_binding_spec *spec,
+                          struct model_binding *ret_binding);
 /* Like `model_binding_decode`, but for JSON text, which may be empty. */
 bool model_binding_parse(struct bytes text, struct model_binding *ret_binding);
-/* Like `model_binding_decode`, but for a whole canonical object. */
-bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding);
+/* Like `model_binding_decode`, but for a stored object, which may be NULL. */
+#define MODEL_BINDING_OF(object, ret)                                                              \
+    model_binding_decode(KUBE_OF(volume_binding, object)->spec, ret)
 
 /* ---- PVCs and PersistentVolumes */
 
@@ -126,13 +127,16 @@ typedef uint32_t model_access_modes_t;
 #define MODEL_ACCESS_READ_MANY (UINT32_C(1) << 1) /* ReadOnlyMany */
 #define MODEL_ACCESS_MANY      (UINT32_C(1) << 2) /* ReadWriteMany */
 #define MODEL_ACCESS_ONCE_POD  (UINT32_C(1) << 3) /* ReadWriteOncePod */
-/* Returns the access modes of a canonical PVC. */
-model_access_modes_t model_claim_modes(struct bytes canonical);
+model_access_modes_t model_claim_modes(const struct kube_persistent_volume_claim *pvc);
+/* Returns a new array of names, or NULL for an empty list. */
+json_t *model_access_modes_encode(struct kube_access_mode_list modes);
+/* Returns the `storage` of a capacity or of requests, or 0 if it is missing or invalid. */
+uint64_t model_storage_bytes(const struct model_pairs *resources);
 
 /* Returns true if a PVC, as clients see it, is Pending or has only reserved its volume. */
 bool model_claim_awaits_data(const json_t *claim);
 
-/* A decoded PersistentVolumeClaim. */
+/* What matching needs to know about a PVC. */
 struct model_claim {
     uint64_t size_bytes;
     model_access_modes_t modes;
@@ -144,9 +148,8 @@ struct model_claim {
     bool adopts;          /* The PVC has MODEL_ANNOTATION_ADOPTING. */
     bool selects;
     const struct kube_label_selector *selector;
-    void *memory;
 };
-/* A decoded PersistentVolume. */
+/* The same for a PersistentVolume. */
 struct model_pv {
     const char *name;
     uint64_t size_bytes;
@@ -157,18 +160,13 @@ struct model_pv {
     bool is_external;    /* It belongs to a CSI driver. */
     bool is_remote;      /* A network volume that all nodes can reach. */
     bool is_on_one_node; /* Its node affinity names a single node. */
-    /* The PVC that the volume is reserved for, or "". */
-    const char *claim_namespace, *claim_name, *claim_uid;
-    /* Only `node_terms` is used: it selects the nodes that have the volume. */
-    struct model_workload where;
-    void *memory;
+    const struct kube_object_reference *claim; /* The PVC that it is reserved for. */
+    struct kube_node_selector_term_list node_terms;
 };
-/* The decoders take canonical objects and return false for invalid ones. The _fini functions accept
- * zeroed structs. */
-bool model_claim_decode(struct bytes canonical, struct model_claim *ret_claim);
-void model_claim_fini(struct model_claim *claim);
-bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv);
-void model_pv_fini(struct model_pv *disk);
+/* These return false if a field is invalid. The results borrow from the first argument. */
+bool model_claim_decode(const struct kube_persistent_volume_claim *pvc,
+                        struct model_claim *ret_claim);
+bool model_pv_decode(const struct kube_persistent_volume *pv, struct model_pv *ret_pv);
 /* Returns true if the PVC with `key` and `uid` may bind to this volume under the Kubernetes
  * rules. */
 bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
@@ -177,12 +175,9 @@ bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
 /* Returns true if all nodes that may use the volume see the same files in it, as far as the volume
  * and the access modes of its PVC tell. */
 bool model_pv_is_shared(const struct model_pv *disk, model_access_modes_t claim_modes);
-/* Decodes the nodes that a canonical PersistentVolume is on, or that a canonical StorageClass may
- * provision on, into `where` alone. */
-bool model_topology_decode(struct bytes canonical, struct model_pv *ret_pv);
-/* Decodes a canonical CSIStorageCapacity as the largest volume that it offers: into `class`,
- * `size_bytes` and `where` alone. */
-bool model_capacity_decode(struct bytes canonical, struct model_pv *ret_pv);
+
+/* Returns true if the reclaim policy is Delete. A missing or malformed volume is retained. */
+bool model_pv_deletes_data(const struct kube_persistent_volume *pv);
 
 /* Makes the node affinity of a provisioned PersistentVolume name this node. Returns true if that
  * changed `volume`, which may be NULL. */
@@ -191,9 +186,8 @@ bool model_pv_set_node(json_t *volume, const char *node_name);
 /* Appends a list of access modes, such as "RWO,RWX". */
 void model_cell_access_modes(const json_t *modes, struct model_cell *cell);
 
-/* Returns the MODEL_ANNOTATION_CAPACITY of a PersistentVolume, or NULL. */
-json_t *model_volume_capacity(const json_t *volume);
-/* Sets it, or removes it for 0, and raises spec.capacity to it. Returns true if it has changed. */
+/* Sets the MODEL_ANNOTATION_CAPACITY of a PersistentVolume, or removes it for 0, and raises
+ * spec.capacity to it. Returns true if it has changed. */
 bool model_volume_set_capacity(json_t *volume, uint64_t size_bytes);
 
 #endif

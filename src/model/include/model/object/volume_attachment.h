@@ -21,23 +21,23 @@
 #define MODEL_ANNOTATION_PROVISIONER_BETA "volume.beta.kubernetes.io/storage-provisioner"
 
 /* Returns true for a PersistentVolume of a CSI driver. */
-bool model_volume_is_external(const json_t *volume);
+bool model_volume_is_external(const struct kube_persistent_volume *volume);
 /* Returns true if the access modes of a PersistentVolume allow only one node at a time. */
-bool model_volume_is_exclusive(const json_t *volume);
+bool model_volume_is_exclusive(const struct kube_persistent_volume *volume);
 /* Returns true if it has MODEL_ANNOTATION_RELEASED for its current claimRef. */
-bool model_volume_is_released(const json_t *volume);
-/* Returns the ID in MODEL_ANNOTATION_PINNED_NODE of a canonical PersistentVolume, or 0. */
-uint64_t model_volume_pinned_node(struct bytes volume,
+bool model_volume_is_released(const struct kube_persistent_volume *volume);
+/* Returns the ID in MODEL_ANNOTATION_PINNED_NODE of a PersistentVolume, or 0. */
+uint64_t model_volume_pinned_node(const struct kube_persistent_volume *volume,
                                   char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
-/* Returns spec.csi of a canonical PersistentVolume, as a part of `volume`. */
-struct bytes model_volume_source(struct bytes volume);
-/* Returns true if two such sources have the same driver and handle. */
-bool model_volume_sources_match(struct bytes a, struct bytes b);
+/* Returns true if two sources have the same driver and handle. */
+bool model_volume_sources_match(const struct kube_csi_persistent_volume_source *a,
+                                const struct kube_csi_persistent_volume_source *b);
 /* Identifies the storage behind an external PersistentVolume. Several may name the same. */
-void model_volume_id(const json_t *volume, char ret_id[static MODEL_VOLUME_ID_BYTES]);
+void model_volume_id(const struct kube_persistent_volume *volume,
+                     char ret_id[static MODEL_VOLUME_ID_BYTES]);
 /* Builds the key of the volume's VolumeAttachment for a node, which has the same name as in
  * Kubernetes. Returns `text`. */
-const char *model_attachment_key(const json_t *volume, const char *node_name,
+const char *model_attachment_key(const struct kube_persistent_volume *volume, const char *node_name,
                                  char text[static MODEL_KEY_TEXT_BYTES_MAX]);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "model/kind.h"
+#include "model/kube/kubernetes.h"
 #include "model/units/cron.h"
 
 #define MODEL_VOLUME_REPLICAS              "shoal.dev/replicas"
@@ -43,12 +44,13 @@ struct model_volume_policy {
     bool sets_backup;    /* `backs_up` was set. */
 };
 
-/* Builds the key of the StorageClass that a canonical PVC names. Returns false if it names none. */
-bool model_claim_class_key(struct bytes claim, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
-/* Decodes the settings of a canonical PVC and its StorageClass. `class` is empty if there is none.
- * An invalid value is skipped. Callers that have a
- * core use `core_volume_policy` (shoal/volume_replicas.h). */
-void model_volume_policy_decode(struct bytes claim, struct bytes class,
+/* Builds the key of the StorageClass that a PVC names. Returns false if it names none. */
+bool model_claim_class_key(const struct kube_persistent_volume_claim *claim,
+                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Decodes the settings of a PVC and its StorageClass, which is unset if there is none. An invalid
+ * value is skipped. Callers that have a core use `core_volume_policy` (shoal/volume_replicas.h). */
+void model_volume_policy_decode(const struct kube_persistent_volume_claim *claim,
+                                const struct kube_storage_class *class,
                                 struct model_volume_policy *ret_policy);
 
 /* Where a volume's data is kept (docs/adr/0191). */
