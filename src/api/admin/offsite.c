@@ -65,7 +65,7 @@ static bool has_driver(const struct core *core, const struct store_object *pvc)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *binding = NULL;
     return model_binding_key(pvc->key, pvc->uid, key) && (binding = core_get(core, key)) != NULL &&
-           model_binding_is_external(binding->body);
+           KUBE_OF(volume_binding, binding)->spec->external;
 }
 
 void offsite_status(struct api_request *request)

@@ -2,6 +2,7 @@
 #ifndef SHOAL_API_KINDS_H
 #define SHOAL_API_KINDS_H
 
+#include "model/kube/kubernetes.h"
 #include "model/object/namespace.h"
 #include "resource/resource.h"
 
@@ -129,8 +130,9 @@ bool pvc_admit(struct api_request *request, const struct model_object *object);
 json_t *pvc_status(struct api *api, const struct store_object *object);
 void volume_enrich(struct api *api, const struct store_object *object, json_t *json);
 bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json);
-/* Finds the PVC that has the name and the UID in the claimRef of a PersistentVolume. */
-bool volume_find_pvc(const struct core *core, const json_t *volume, struct store_object *ret_pvc);
+/* Returns the PVC that has the name and the UID in the claimRef of a PersistentVolume, or NULL. */
+const struct store_object *volume_find_pvc(const struct core *core,
+                                           const struct kube_persistent_volume *volume);
 json_t *volume_status(struct api *api, const struct store_object *object);
 
 /* ---- endpoints_kinds.c: hooks for `struct api_kind` */

@@ -61,7 +61,8 @@ static json_t *find_removal_target(struct api *api, struct removal_target *targe
     CORE_OBJECTS_FOREACH (pv, api->host.core,
                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix)) {
         char id[17];
-        const uint64_t node = model_volume_pinned_node(pv->body, target->former_name);
+        const uint64_t node =
+            model_volume_pinned_node(KUBE_OF(persistent_volume, pv), target->former_name);
         (void)snprintf(id, sizeof(id), "%016" PRIx64, node);
         if (node == 0 || strcmp(id, target->text) != 0)
             continue;

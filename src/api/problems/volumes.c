@@ -109,7 +109,8 @@ static void diagnose_choice_of_copy(struct problem_scan *scan, const struct stor
 /* This does not follow from the failure of a node, whose alert would hide it. */
 static void diagnose_failover(struct problem_scan *scan, const json_t *last, struct finding finding)
 {
-    const struct model_failover failover = model_failover_decode(last);
+    KUBE_LOCAL_TREE(volume_failover, record, last);
+    const struct model_failover failover = model_failover_decode(record);
     buf_auto_t message = BUF_INIT;
     if (!model_failover_is_recent(&failover, scan_now_wall_ms(scan)))
         return;

@@ -29,7 +29,7 @@ void ephemeral_volumes_warn(struct api_request *request, const struct model_kind
         struct store_object class;
         if (claim != NULL && name != NULL &&
             lookup_object(core, &model_kind_storageclass, "", name, &class) &&
-            model_class_decode(class.body).is_external)
+            model_class_decode(KUBE_OF(storage_class, &class)).is_external)
             respond_warning(request, "an ephemeral volume is a directory on the node's disk, also "
                                      "if its class belongs to a CSI driver");
     }
@@ -40,23 +40,23 @@ void ephemeral_volumes_warn(struct api_request *request, const struct model_kind
 struct handle_search {
     const struct core *core;
     const char *name; /* Of the volume that is written. */
-    struct bytes source;
+    const struct kube_csi_persistent_volume_source *source;
     /* Names of stored volumes, or NULL. Only `used` can be the one that is written. */
     const char *other, *exclusive, *used;
 };
 
-static bool has_pods(const struct core *core, const json_t *volume)
+static bool has_pods(const struct core *core, const struct kube_persistent_volume *volume)
 {
-    struct store_object pvc;
-    return volume_find_pvc(core, volume, &pvc) && core_pvc_is_in_use(core, pvc.key);
+    const struct store_object *pvc = volume_find_pvc(core, volume);
+    return pvc != NULL && core_pvc_is_in_use(core, pvc->key);
 }
 
 static bool note_handle(struct handle_search *search, const struct store_object *pv)
 {
     const char *name = strrchr(pv->key, '/') + 1;
-    if (!model_volume_sources_match(model_volume_source(pv->body), search->source))
+    if (!model_volume_sources_match(KUBE_OF(persistent_volume, pv)->spec->csi, search->source))
         return true;
-    json_auto_t *volume = model_body_parse(pv->body);
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, pv);
     if (strcmp(name, search->name) != 0)
         search->other = name;
     if (model_volume_is_exclusive(volume))
@@ -69,18 +69,14 @@ static bool note_handle(struct handle_search *search, const struct store_object 
 bool volume_admit(struct api_request *request, const struct model_object *object)
 {
     const struct core *core = request->api->host.core;
-    const struct bytes body = model_object_body(object);
-    struct handle_search search = {core, object->key.name, .source = model_volume_source(body)};
+    KUBE_LOCAL(persistent_volume, volume, model_object_body(object));
+    struct handle_search search = {core, object->key.name, .source = volume->spec->csi};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object current;
-    json_auto_t *volume = model_body_parse(body);
-    json_auto_t *stored =
-        lookup_object(core, &model_kind_persistentvolume, "", search.name, &current)
-            ? model_body_parse(current.body)
-            : NULL;
+    const struct kube_persistent_volume *stored =
+        KUBE_OF(persistent_volume, lookup_get(core, &model_kind_persistentvolume, "", search.name));
     const bool is_exclusive = model_volume_is_exclusive(volume);
     if (!model_volume_is_external(volume) ||
-        (stored != NULL && model_volume_is_exclusive(stored) == is_exclusive))
+        (stored->is_set && model_volume_is_exclusive(stored) == is_exclusive))
         return true;
     CORE_OBJECTS_FOREACH (pv, core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
         if (!note_handle(&search, pv))

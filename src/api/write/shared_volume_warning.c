@@ -104,7 +104,7 @@ static model_access_modes_t modes_of(const struct writer_check *check)
         return strcmp(check->new_claim, check->volume->claim) == 0 ? check->new_modes : 0;
     return lookup_object(check->request->api->host.core, &model_kind_persistentvolumeclaim,
                          check->after.spec.namespace_name, check->volume->claim, &pvc)
-               ? model_claim_modes(pvc.body)
+               ? model_claim_modes(KUBE_OF(persistent_volume_claim, &pvc))
                : 0;
 }
 
@@ -343,7 +343,8 @@ void writers_warn(struct api_request *request, const struct model_key *key, stru
         check_autoscaler(&check, key->namespace_name, after);
     } else if (kind->owns_volume_data && before.size_bytes == 0) { /* A new PVC. */
         check.new_claim = key->name;
-        check.new_modes = model_claim_modes(after);
+        KUBE_LOCAL(persistent_volume_claim, pvc, after);
+        check.new_modes = model_claim_modes(pvc);
         each_workload(&check, key->namespace_name, check_waiting_workload);
     }
     writer_fini(&check.before);

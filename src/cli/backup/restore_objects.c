@@ -250,7 +250,7 @@ static void keep_for_claim(const struct backup_object *object, json_t *json, con
  * volume would be released instead, and the driver might delete its data. */
 static void unbind_external(json_t *json, const json_t *current)
 {
-    if (!model_volume_is_external(json))
+    if (!model_driver_is_external(field_text(json, "spec.csi.driver")))
         return;
     (void)json_object_del(field_at(json, "metadata.annotations"), MODEL_ANNOTATION_RELEASED);
     (void)json_object_del(field_at(json, "spec.claimRef"), "uid");

@@ -31,7 +31,8 @@ static bool adapt_volume(json_t *object, const json_t *volume)
 {
     (void)volume;
     (void)json_object_del(field_at(object, "spec.claimRef"), "uid");
-    return field_at(object, "spec.csi") == NULL || model_volume_is_external(object);
+    return field_at(object, "spec.csi") == NULL ||
+           model_driver_is_external(field_text(object, "spec.csi.driver"));
 }
 
 /* The cluster issues a new token, because the old one is bound to its account's UID. */

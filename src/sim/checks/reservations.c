@@ -74,7 +74,7 @@ static void note_rival(struct rivalry *rivalry, const struct core *core, const c
         return;
     rivalry->pvcs_count++;
     if (!model_reservation_key(pvc_key, object.uid, key) || !core_object(core, key, &object) ||
-        !model_binding_read_volume(object.body, volume))
+        !model_binding_read_volume(KUBE_OF(volume_binding, &object), volume))
         return;
     for (size_t i = 0; i < rivalry->reserved_count; i++)
         if (strcmp(rivalry->volumes[i], volume) == 0)

@@ -32,7 +32,7 @@ bool replica_disks_binding(const struct sim_node *node, size_t volume,
     struct store_object object;
     return node->core != NULL && core_object(node->core, replicas_claim_keys[volume], &object) &&
            model_binding_key(object.key, object.uid, key) &&
-           core_object(node->core, key, &object) && model_binding_read(object.body, ret_binding);
+           core_object(node->core, key, &object) && MODEL_BINDING_OF(&object, ret_binding);
 }
 
 wall_ms_t replica_disks_shown(struct sim *sim, const struct sim_node *observer,
@@ -45,7 +45,7 @@ wall_ms_t replica_disks_shown(struct sim *sim, const struct sim_node *observer,
                     model_replica_key(replicas_claim_keys[volume], sim->replicas->uids[volume],
                                       holder->node_id, key) &&
                     core_object(observer->core, key, &object) &&
-                    model_replica_read(object.body, &replica);
+                    MODEL_REPLICA_OF(&object, &replica);
     return is_shown ? replica.instant_wall_ms : 0;
 }
 

@@ -162,7 +162,7 @@ static bool is_pinned(struct csi *csi, const struct csi_volume *volume)
     struct store_object pv;
     (void)snprintf(key, sizeof(key), "persistentvolumes//%s", volume->name);
     return core_object(sim_any_core(csi->sim, UINT32_MAX), key, &pv) &&
-           model_volume_pinned_node(pv.body, name) != 0;
+           model_volume_pinned_node(KUBE_OF(persistent_volume, &pv), name) != 0;
 }
 
 /* Also requires that no volume is attached where it is not used, or is pinned without need. */
@@ -276,7 +276,8 @@ static bool check_lost_register(struct csi *csi, const struct csi_volume *volume
     json_auto_t *pv =
         json_pack("{s:{s:{s:s, s:s}}}", "spec", "csi", "volumeHandle", volume->claim, "driver",
                   volume->has_idle_attacher ? "block.example" : "file.example");
-    model_volume_id(pv, id);
+    KUBE_LOCAL_TREE(persistent_volume, typed, pv);
+    model_volume_id(typed, id);
     (void)snprintf(key, sizeof(key), "volume//csi:%s", id);
     node_kill_agent(sim, node);
     if (!csi_run_for(csi, CSI_OUTAGE_MS / 2))

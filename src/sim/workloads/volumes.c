@@ -209,8 +209,7 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
     char binding_key[MODEL_KEY_TEXT_BYTES_MAX];
     bool exists = core_object(core, key, &assignment);
     bool bound = exists && model_binding_key(key, assignment.uid, binding_key) &&
-                 core_object(core, binding_key, &object) &&
-                 model_binding_read(object.body, &binding);
+                 core_object(core, binding_key, &object) && MODEL_BINDING_OF(&object, &binding);
     bool node_alive = false; /* False if the bound node lost its disk, and with it its ID. */
     tally.node = binding.node;
     for (uint32_t i = 0; i < sim->options.nodes; i++)

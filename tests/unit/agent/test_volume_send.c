@@ -22,18 +22,22 @@ static const struct agent_options options = {.data_dir = "/dev/null"};
 static uv_loop_t loop;
 static struct agent agent;
 static char *binding_text;
+static struct memo memo;
 
-__typeof__(core_object) __wrap_core_object;
+__typeof__(core_get) __wrap_core_get;
 __typeof__(runtime_uses_path) __wrap_runtime_uses_path;
 __typeof__(volume_find) __wrap_volume_find;
 
 /* Stands for both the PVC, whose body is not read, and its VolumeBinding. */
-bool __wrap_core_object(const struct core *core, const char *key, struct store_object *ret_object)
+const struct store_object *__wrap_core_get(const struct core *core, const char *key)
 {
+    static struct store_object object;
     (void)core;
-    *ret_object = (struct store_object){
-        .key = key, .body = {(const uint8_t *)binding_text, strlen(binding_text)}};
-    return true;
+    memo_clear(&memo);
+    memo.source = NULL;
+    object = (struct store_object){
+        .key = key, .body = {(const uint8_t *)binding_text, strlen(binding_text)}, .memo = &memo};
+    return &object;
 }
 
 bool __wrap_runtime_uses_path(struct runtime *runtime, const char *path)
@@ -62,6 +66,7 @@ static void tear_down(void)
 {
     jobs_close(agent.jobs);
     (void)uv_run(&loop, UV_RUN_NOWAIT);
+    memo_clear(&memo);
     mem_free(binding_text);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "model/object/replication.h"
 #include "model/object/volume.h"
 #include "model/object/volume_policy.h"
 #include "support.h"
@@ -17,12 +18,54 @@ static const char class[] =
     "{\"parameters\":{\"shoal.dev/replicas\":\"2\",\"shoal.dev/failover\":\"automatic\","
     "\"shoal.dev/snapshot-schedule\":\"@daily\",\"shoal.dev/snapshot-keep\":\"3\"}}";
 
+static void decode_policy(struct bytes claim, struct bytes class_text,
+                          struct model_volume_policy *ret_policy)
+{
+    KUBE_LOCAL(persistent_volume_claim, pvc, claim);
+    KUBE_LOCAL(storage_class, storage_class, class_text);
+    model_volume_policy_decode(pvc, storage_class, ret_policy);
+}
+
 START_TEST(a_volume_has_no_copies_by_default)
 {
     struct model_volume_policy policy;
-    model_volume_policy_decode(bytes_of_string(CLAIM("")), bytes_of_string(""), &policy);
+    decode_policy(bytes_of_string(CLAIM("")), bytes_of_string(""), &policy);
     ck_assert(policy.replicas == 0 && !policy.fails_over && !policy.has_snapshot_schedule);
     ck_assert(policy.backs_up && !policy.sets_snapshot_keep);
+}
+END_TEST
+
+START_TEST(only_a_readable_volume_deletes_its_data)
+{
+    KUBE_LOCAL(
+        persistent_volume, intact,
+        bytes_of_string("{\"a\":1,\"spec\":{\"persistentVolumeReclaimPolicy\":\"Delete\"}}"));
+    KUBE_LOCAL(
+        persistent_volume, damaged,
+        bytes_of_string("{\"a\":?,\"spec\":{\"persistentVolumeReclaimPolicy\":\"Delete\"}}"));
+    ck_assert(model_pv_deletes_data(intact));
+    ck_assert(!model_pv_deletes_data(damaged));
+    ck_assert(!model_pv_deletes_data(&kube_persistent_volume_unset));
+}
+END_TEST
+
+#define BINDING(more)                                                                              \
+    bytes_of_string("{\"claim\":\"11111111-1111-4111-8111-111111111111\"," more                    \
+                    "\"node\":\"0000000000000001\",\"volume\":\"v\"}")
+
+START_TEST(an_invalid_field_neither_ends_a_move_nor_drops_replicas)
+{
+    struct model_binding binding;
+    struct model_replication plan;
+    ck_assert(model_binding_parse(BINDING(""), &binding));
+    ck_assert(!model_binding_parse(BINDING("\"movingTo\":2,"), &binding));
+    ck_assert(!model_binding_parse(BINDING("\"movingTo\":null,"), &binding));
+    ck_assert(!model_binding_parse(bytes_of_string(""), &binding));
+    KUBE_LOCAL(
+        volume_replication_spec, spec,
+        bytes_of_string(
+            "{\"intervalMs\":1,\"node\":\"0000000000000001\",\"nodes\":[7,\"0000000000000002\"]}"));
+    ck_assert(model_replication_decode(spec, &plan) && model_replication_lists(&plan, 2));
 }
 END_TEST
 
@@ -34,20 +77,21 @@ START_TEST(a_valid_annotation_overrides_the_class)
         bytes_of_string(CLAIM("\"shoal.dev/replicas\":\"1\",\"shoal.dev/snapshot-schedule\":\"\","
                               "\"shoal.dev/failover\":\"maybe\","
                               "\"shoal.dev/replication-interval\":\"30s\""));
-    model_volume_policy_decode(claim, bytes_of_string(class), &policy);
+    decode_policy(claim, bytes_of_string(class), &policy);
     ck_assert_uint_eq(policy.replicas, 1);
     ck_assert_uint_eq(policy.replication_interval_ms, 30000);
     ck_assert_uint_eq(policy.failover_age_ms_max, 90000);
     ck_assert(policy.sets_snapshot_keep && policy.snapshot_keep == 3);
     ck_assert(policy.fails_over && !policy.has_snapshot_schedule);
-    ck_assert(model_claim_class_key(claim, key));
+    KUBE_LOCAL(persistent_volume_claim, pvc, claim);
+    ck_assert(model_claim_class_key(pvc, key));
     ck_assert_str_eq(key, "storageclasses.storage.k8s.io//safe");
-    model_volume_policy_decode(bytes_of_string(CLAIM("\"shoal.dev/failover-max-age\":\"1h\"")),
-                               bytes_of_string(class), &policy);
+    decode_policy(bytes_of_string(CLAIM("\"shoal.dev/failover-max-age\":\"1h\"")),
+                  bytes_of_string(class), &policy);
     ck_assert_uint_eq(policy.failover_age_ms_max, 3600000);
     ck_assert_uint_eq(policy.outage_delay_ms, 900000);
-    model_volume_policy_decode(bytes_of_string(CLAIM("\"shoal.dev/failover-outage-delay\":\"1m\"")),
-                               bytes_of_string(class), &policy);
+    decode_policy(bytes_of_string(CLAIM("\"shoal.dev/failover-outage-delay\":\"1m\"")),
+                  bytes_of_string(class), &policy);
     ck_assert_uint_eq(policy.outage_delay_ms, 60000);
 }
 END_TEST
@@ -137,7 +181,7 @@ static const struct {
 START_TEST(a_large_protected_volume_gets_a_file_system)
 {
     struct model_volume_policy policy;
-    model_volume_policy_decode(bytes_of_string(storages[_i].claim), bytes_of_string(""), &policy);
+    decode_policy(bytes_of_string(storages[_i].claim), bytes_of_string(""), &policy);
     const struct model_volume_storage storage =
         model_volume_storage_of(&policy, storages[_i].size_gib << 30, storages[_i].has_backups);
     ck_assert_int_eq(storage.is_dedicated, storages[_i].expected.is_dedicated);
@@ -162,6 +206,8 @@ int main(void)
     Suite *suite = suite_create("model/volume_policy");
     TCase *tcase = tcase_create("policy");
     tcase_add_test(tcase, a_volume_has_no_copies_by_default);
+    tcase_add_test(tcase, only_a_readable_volume_deletes_its_data);
+    tcase_add_test(tcase, an_invalid_field_neither_ends_a_move_nor_drops_replicas);
     tcase_add_test(tcase, a_valid_annotation_overrides_the_class);
     tcase_add_loop_test(tcase, an_invalid_setting_is_reported, 0,
                         (int)(sizeof(invalid) / sizeof(invalid[0])));

@@ -44,7 +44,7 @@ static bool binds_deleted_pvc(const struct object_view *view, const struct model
 {
     struct model_binding binding;
     return model_key_kind(view->object->key) == &model_kind_volumebinding &&
-           model_binding_read(view->object->body, &binding) &&
+           MODEL_BINDING_OF(view->object, &binding) &&
            duplicates_pvc_state(view->store, pvc->key, pvc->uid, binding.claim_created_wall_ms) ==
                PVC_DELETED;
 }

@@ -72,7 +72,7 @@ static bool has_replica(const struct reconcile_context *ctx, const struct model_
         if (object == NULL)
             continue;
         ctx->control->run_bytes += parse_cost_bytes(object->body);
-        if (model_replication_read(object->body, &replication) &&
+        if (MODEL_REPLICATION_OF(object, &replication) &&
             model_replication_lists(&replication, ctx->control->config.node))
             return true;
     }

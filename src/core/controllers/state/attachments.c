@@ -4,8 +4,6 @@
 
 #include "base/memory.h"
 #include "control_internal.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 
 /* The cost of reading the handles of a few hundred PersistentVolumes; see RUN_BYTES_MAX. */
@@ -47,34 +45,23 @@ void attachment_schedule(struct control *control, struct attachment *attachment,
         control->attachments.due_boot_ms = boot_ms;
 }
 
-struct alias_search {
-    struct bytes source;
-    void (*visit)(void *context, const struct store_object *alias);
-    void *context;
-};
-
-static bool visit_if_alias(void *context, const struct store_object *pv)
-{
-    const struct alias_search *search = context;
-    if (model_volume_sources_match(model_volume_source(pv->body), search->source))
-        search->visit(search->context, pv);
-    return true;
-}
-
 void attachment_each_alias(const struct store *store, const struct store_object *pv,
                            void (*visit)(void *context, const struct store_object *alias),
                            void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    store_each_object(store, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                      visit_if_alias,
-                      &(struct alias_search){model_volume_source(pv->body), visit, context});
+    const struct kube_csi_persistent_volume_source *source =
+        KUBE_OF(persistent_volume, pv)->spec->csi;
+    STORE_OBJECTS_FOREACH (alias, store,
+                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+        if (model_volume_sources_match(KUBE_OF(persistent_volume, alias)->spec->csi, source))
+            visit(context, alias);
 }
 
 static void note_alias(void *context, const struct store_object *alias)
 {
     struct attachment *attachment = context;
-    json_auto_t *volume = model_body_parse(alias->body);
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, alias);
     attachment->has_aliases |= strcmp(strrchr(alias->key, '/') + 1, attachment->volume) != 0;
     attachment->needs_lease |= model_volume_is_exclusive(volume);
 }
@@ -98,7 +85,7 @@ static void review_aliases(struct control *control, const struct control_view *v
 struct attachment *attachment_ensure(struct control *control, const struct control_view *view,
                                      const struct store_object *pv)
 {
-    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, pv);
     char id[MODEL_VOLUME_ID_BYTES];
     struct model_key key;
     if (pv == NULL || !model_volume_is_external(volume))
@@ -114,10 +101,9 @@ struct attachment *attachment_ensure(struct control *control, const struct contr
     }
     (void)snprintf(attachment->volume, sizeof(attachment->volume), "%s", strrchr(pv->key, '/') + 1);
     if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
-                      field_text(volume, "spec.claimRef.namespace"),
-                      field_text(volume, "spec.claimRef.name")))
+                      volume->spec->claim_ref->namespace_name, volume->spec->claim_ref->name))
         (void)model_key_format(&key, attachment->claim_key);
-    (void)model_uid_parse(field_text(volume, "spec.claimRef.uid"), attachment->claim_uid);
+    (void)model_uid_parse(volume->spec->claim_ref->uid, attachment->claim_uid);
     if (attachment->revision != control->attachments.revision)
         review_aliases(control, view, attachment, pv);
     return attachment;

@@ -156,9 +156,10 @@ void object_write(const struct object_writer *writer, json_t *document, bool nev
 static bool is_external_claim(const struct store *store, struct bytes body)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
+    KUBE_LOCAL(persistent_volume_claim, pvc, body);
     const struct store_object *class =
-        model_claim_class_key(body, key) ? store_object(store, key) : NULL;
-    return class != NULL && model_class_decode(class->body).is_external;
+        model_claim_class_key(pvc, key) ? store_object(store, key) : NULL;
+    return class != NULL && model_class_decode(KUBE_OF(storage_class, class)).is_external;
 }
 
 void object_write_once(const struct object_writer *writer, json_t *document)

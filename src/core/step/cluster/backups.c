@@ -50,7 +50,8 @@ uint64_t core_backup_subject(const struct store_object *pvc)
     return hash64(pvc->uid, sizeof(pvc->uid), pvc->created_wall_ms);
 }
 
-static uint64_t subject_of(const struct store_object *pvc, char key[static MODEL_KEY_TEXT_BYTES_MAX])
+static uint64_t subject_of(const struct store_object *pvc,
+                           char key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     uint64_t subject = core_backup_subject(pvc);
     (void)snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_VOLUME_PREFIX "%016" PRIx64,
@@ -67,7 +68,7 @@ bool core_backup_of_volume(const struct core *core, const struct store_object *p
     struct model_volume_policy policy;
     uint8_t uid[16];
     if (!model_binding_key(pvc->key, pvc->uid, key) || !core_object(core, key, &object) ||
-        !model_binding_read(object.body, &binding) || binding.anywhere ||
+        !MODEL_BINDING_OF(&object, &binding) || binding.anywhere ||
         !string_has_prefix(binding.volume, "pvc-") || !model_uid_parse(binding.volume + 4, uid))
         return false;
     core_volume_policy(core, pvc, &policy);

@@ -36,10 +36,9 @@ void core_volume_policy(const struct core *core, const struct store_object *clai
                         struct model_volume_policy *ret_policy)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object class;
-    bool has_class = model_claim_class_key(claim->body, key) && core_object(core, key, &class);
-    model_volume_policy_decode(claim->body, has_class ? class.body : (struct bytes){.data = NULL},
-                               ret_policy);
+    const struct kube_persistent_volume_claim *pvc = KUBE_OF(persistent_volume_claim, claim);
+    const struct store_object *class = model_claim_class_key(pvc, key) ? core_get(core, key) : NULL;
+    model_volume_policy_decode(pvc, KUBE_OF(storage_class, class), ret_policy);
 }
 
 bool core_volume_replication(const struct core *core, const struct store_object *claim,
@@ -48,7 +47,7 @@ bool core_volume_replication(const struct core *core, const struct store_object 
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct store_object object;
     return model_replication_key(claim->key, claim->uid, key) && core_object(core, key, &object) &&
-           model_replication_read(object.body, ret_replication);
+           MODEL_REPLICATION_OF(&object, ret_replication);
 }
 
 bool core_volume_has_newer_orphan(struct core *core, const struct store_object *claim,

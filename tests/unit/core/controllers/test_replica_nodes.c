@@ -22,8 +22,9 @@ static char written[512]; /* The value of the last request to a register. */
 static bool write_object(void *context, const struct control_write *write)
 {
     (void)context;
+    KUBE_LOCAL(volume_replication, record, write->body);
     if (model_key_kind(write->key) == &model_kind_volumereplication)
-        ck_assert(model_replication_read(write->body, &published));
+        ck_assert(model_replication_decode(record->spec, &published));
     return true;
 }
 

@@ -364,7 +364,8 @@ static json_t *volume_with_handle(const char *handle)
 START_TEST(a_volume_waits_while_its_handle_is_attached_through_another)
 {
     char other[MODEL_KEY_TEXT_BYTES_MAX], own[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *volume = volume_with_handle("same");
+    json_auto_t *json = volume_with_handle("same");
+    KUBE_LOCAL_TREE(persistent_volume, volume, json);
     (void)model_attachment_key(volume, name_of(1), own);
     (void)model_attachment_key(volume, name_of(2), other);
     delete_object("csidrivers.storage.k8s.io//a.example");
@@ -385,7 +386,8 @@ END_TEST
 static bool has_register(const char *handle)
 {
     char id[MODEL_VOLUME_ID_BYTES], key[128];
-    json_auto_t *volume = volume_with_handle(handle);
+    json_auto_t *json = volume_with_handle(handle);
+    KUBE_LOCAL_TREE(persistent_volume, volume, json);
     const struct core_register_request strong = {.verb = CORE_REGISTER_DELETE};
     model_volume_id(volume, id);
     (void)snprintf(key, sizeof(key), "volume//csi:%s", id);
@@ -491,7 +493,8 @@ static void report_attached(const char *key)
 START_TEST(a_running_holder_pins_a_volume_that_loses_the_finalizer_of_its_attacher)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *volume = volume_with_handle("a");
+    json_auto_t *json = volume_with_handle("a");
+    KUBE_LOCAL_TREE(persistent_volume, volume, json);
     (void)model_attachment_key(volume, name_of(1), key);
     delete_object("csidrivers.storage.k8s.io//a.example");
     register_driver(1, 9);
@@ -513,7 +516,8 @@ END_TEST
 START_TEST(an_attachment_that_outlasts_its_volume_is_deleted_after_the_unmount)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *volume = volume_with_handle("a");
+    json_auto_t *json = volume_with_handle("a");
+    KUBE_LOCAL_TREE(persistent_volume, volume, json);
     (void)model_attachment_key(volume, name_of(1), key);
     delete_object("csidrivers.storage.k8s.io//a.example");
     register_driver(1, 9);
@@ -540,7 +544,8 @@ START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct store_object object;
-    json_auto_t *volume = volume_with_handle("a");
+    json_auto_t *json = volume_with_handle("a");
+    KUBE_LOCAL_TREE(persistent_volume, volume, json);
     (void)model_attachment_key(volume, name_of(1), key);
     delete_object("csidrivers.storage.k8s.io//a.example");
     register_driver(1, 9);

@@ -77,7 +77,7 @@ static struct model_binding binding_at(size_t peer)
     ck_assert(core_object(c.peers[peer].core, CLAIM, &claim) &&
               model_binding_key(CLAIM, claim.uid, key));
     ck_assert_msg(core_object(c.peers[peer].core, key, &object), "not bound at peer %zu", peer);
-    ck_assert(model_binding_read(object.body, &binding));
+    ck_assert(MODEL_BINDING_OF(&object, &binding));
     return binding;
 }
 

@@ -113,7 +113,7 @@ static const char *reserved(const char *name)
         core_object(c.peers[1].core, key_of("persistentvolumeclaims/default", name), &object));
     ck_assert(model_reservation_key(object.key, object.uid, key));
     return core_object(c.peers[1].core, key, &object) &&
-                   model_binding_read_volume(object.body, volume)
+                   model_binding_read_volume(KUBE_OF(volume_binding, &object), volume)
                ? volume
                : "";
 }
@@ -298,17 +298,14 @@ START_TEST(a_lowered_capacity_still_matches_the_request)
 {
     const struct model_claim claim = {.class = "", .volume = "v", .size_bytes = 1 << 30};
     struct model_pv pv;
-    size_t size_bytes = 0;
     json_auto_t *volume =
         json_pack("{s:{s:s}, s:{s:{s:s}, s:{s:s}}}", "metadata", "name", "v", "spec", "capacity",
                   "storage", "1Gi", "csi", "driver", MODEL_VOLUME_DRIVER);
     ck_assert(model_volume_set_capacity(volume, 1 << 20));
     ck_assert_str_eq(field_text(volume, "spec.capacity.storage"), "1Mi");
-    char *body = model_dump_generated(volume, &size_bytes);
-    ck_assert(model_pv_decode((struct bytes){(const uint8_t *)body, size_bytes}, &pv));
+    KUBE_LOCAL_TREE(persistent_volume, typed, volume);
+    ck_assert(model_pv_decode(typed, &pv));
     ck_assert(model_pv_fits(&pv, &claim, &(struct model_key){.name = "a"}, ""));
-    model_pv_fini(&pv);
-    mem_free(body);
 }
 END_TEST
 
