@@ -94,7 +94,8 @@ json_t *model_pod_from_template(const struct model_kind_info *kind, json_t *work
     (void)json_object_update(labels, field_at(template, "metadata.labels"));
     (void)json_object_update(annotations, field_at(template, "metadata.annotations"));
     model_pod_add_labels(kind, workload, origin, labels);
-    spec = differs ? model_json_copy(spec) : json_copy(spec);
+    /* The parameters of a grid are substituted in place, so strings must not be shared. */
+    spec = differs ? json_deep_copy(spec) : json_copy(spec);
     if (differs)
         kind->individualize(workload, place, metadata, spec);
     if (json_object_size(labels) == 0)
