@@ -200,7 +200,7 @@ static void write_revision(const struct object_writer *writer, const struct subj
         return;
     size_t size_bytes = 0;
     MEM_AUTO char *text = model_dump_generated(document, &size_bytes);
-    const char *place = strstr(text, SPEC_PLACEHOLDER);
+    const char *place = memmem(text, size_bytes, SPEC_PLACEHOLDER, strlen(SPEC_PLACEHOLDER));
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t body = BUF_INIT;
     buf_append(&body, text, (size_t)(place - text) + strlen("\"spec\":"));
