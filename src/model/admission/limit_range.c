@@ -7,7 +7,7 @@
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "base/pod_rules.h"
-#include "decode/decoder.h"
+#include "decode/template_tree.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "resource_amounts.h"

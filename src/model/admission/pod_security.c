@@ -7,7 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
-#include "decode/decoder.h"
+#include "decode/template_tree.h"
 #include "encoding/json/json.h"
 #include "model/admission/grants.h"
 #include "model/decode/priority.h"

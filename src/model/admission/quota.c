@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "decode/decoder.h"
+#include "decode/template_tree.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"
 #include "resource_amounts.h"

@@ -1,5 +1,4 @@
 /* Decodes node affinity, pod affinity and topologySpreadConstraints. */
-#include "model/encoding/json_slice.h"
 #include "template.h"
 
 #define REQUIRED  required_during_scheduling_ignored_during_execution
@@ -59,11 +58,4 @@ void derive_affinity(struct model_arena *arena, const struct kube_pod_spec *spec
         *rule++ = term_rule(MODEL_RULE_ANTI_AFFINITY, false, item->weight, item->pod_affinity_term);
     KUBE_FOREACH (spread, spec->topology_spread_constraints)
         *rule++ = spread_rule(KUBE_COPY(arena, spread));
-}
-
-bool model_selector_matches_object(const struct kube_label_selector *selector,
-                                   struct bytes canonical)
-{
-    KUBE_LOCAL(object_meta, metadata, slice_member(canonical, "metadata"));
-    return model_selector_matches(selector, &metadata->labels);
 }

@@ -4,6 +4,8 @@
 
 #include "base/bisect.h"
 
+const char *const model_protocol_names[] = {"TCP", "UDP", "SCTP", NULL};
+
 const char *model_pairs_get(const struct model_pairs *pairs, const char *key)
 {
     size_t at;

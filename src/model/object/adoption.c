@@ -1,8 +1,8 @@
 #include "model/object/adoption.h"
 
 #include "base/bytes.h"
-#include "decode/decoder.h"
 #include "encoding/json/json.h"
+#include "model/decode/workload.h"
 #include "model/encoding/json_slice.h"
 
 static const struct {
@@ -56,8 +56,9 @@ bool model_workload_selects(const struct model_kind_info *kind, struct bytes wor
     buf_printf(&text, rules[kind->kind].has_plain_selector ? "{\"matchLabels\":%.*s}" : "%.*s",
                (int)given.size_bytes, given.data);
     KUBE_LOCAL(label_selector, selector, bytes_of_buf(&text));
+    KUBE_LOCAL(object_meta, metadata, slice_member(object, "metadata"));
     return kube_check(selector, &ERROR_INIT) == 0 &&
-           model_selector_matches_object(selector, object);
+           model_selector_matches(selector, &metadata->labels);
 }
 
 int64_t model_replicas_of(struct bytes object)

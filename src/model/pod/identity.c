@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "decode/decoder.h"
+#include "decode/template_tree.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "model/pod/admitted.h"
@@ -108,14 +109,12 @@ json_t *model_pod_from_template(const struct model_kind_info *kind, json_t *work
 bool model_pod_individualize(struct bytes canonical, const struct model_pod_origin *origin,
                              const struct model_pod_identity *place, struct buf *ret_canonical)
 {
-    struct error error = ERROR_INIT;
-    struct model_decoder decoder;
-    json_t *root, *template;
-    enum model_kind kind;
-    if (model_decode_begin(canonical, &decoder, &root, &kind, &template, &error) != 0)
-        return false;
-    const struct model_kind_info *info = model_kind_info(kind);
-    if ((info->individualize == NULL && distinctions[kind] == BY_NOTHING) ||
+    json_t *root = slice_parse_hollow(canonical, true);
+    const struct model_kind_info *info =
+        model_kind_find_api(field_text(root, "apiVersion"), field_text(root, "kind"));
+    json_t *template = info != NULL ? model_pod_template(info, root) : NULL;
+    if (!json_is_object(json_object_get(template, "spec")) ||
+        (info->individualize == NULL && distinctions[info->kind] == BY_NOTHING) ||
         model_admitted_is_mutated(root)) {
         json_decref(root);
         return false;

@@ -1,7 +1,7 @@
 #include "model/pod/sizes.h"
 
 #include "base/json_foreach.h"
-#include "decode/decoder.h"
+#include "decode/template_tree.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

@@ -1,6 +1,6 @@
 /* Cross-field validation of pod templates. */
 #include "base/pod_rules.h"
-#include "decode/decoder.h"
+#include "model/decode/workload.h"
 #include "tables.h"
 #include "validation/checker.h"
 

@@ -260,7 +260,7 @@ static bool is_foreign_pvc(const struct claim_sync *claim_sync, const struct sto
     for (size_t i = 0; i < count; i++)
         if (strcmp(owners[i].key, claim_sync->key) != 0)
             return true;
-    return !model_selector_matches_object(claim_sync->spec.selector, pvc->body);
+    return !model_selector_matches(claim_sync->spec.selector, &KUBE_METADATA(pvc)->labels);
 }
 
 static unsigned decide_when_scaled(struct claim_sync *claim_sync, const struct store_object *pvc,

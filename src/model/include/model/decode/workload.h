@@ -150,10 +150,6 @@ struct model_workload {
 /* Parses a label value as an integer of at most 18 digits. Returns false if it is not one. */
 bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number);
 
-/* Returns true if the canonical object's labels match the selector. */
-bool model_selector_matches_object(const struct kube_label_selector *selector,
-                                   struct bytes canonical);
-
 /* Returns a stored object as a workload, or NULL if it is missing or cannot be decoded. The result
  * is shared like that of KUBE_OF. */
 #define MODEL_WORKLOAD_OF(object)                                                                  \
