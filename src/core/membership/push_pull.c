@@ -1,6 +1,7 @@
 /* The full membership exchange (push_pull) over a stream (proto/gossip.md 6). It runs at a join,
  * after a partition, and when two view hashes stay different. There is no periodic exchange: pings
  * and acks carry the hash, so a lost update is noticed within about two periods. */
+#include "base/backoff.h"
 #include "table.h"
 
 /* Maximum size of an exchange, safely below the stream message limit. A larger list takes several
@@ -114,10 +115,9 @@ void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
     uint64_t thousands = table->roster.by_id.count / 1000 + 1;
     table->exchange_due_ms = table->now_ms + table->exchange_gap_ms +
                              prng_below(&table->prng, table->exchange_gap_ms / 2 + 1);
-    uint64_t gap_ms = (uint64_t)table->exchange_gap_ms * 2;
-    if (gap_ms > table->timing.push_pull_max_ms * thousands)
-        gap_ms = table->timing.push_pull_max_ms * thousands;
-    table->exchange_gap_ms = (uint32_t)gap_ms;
+    table->exchange_gap_ms =
+        (uint32_t)backoff_next_ms(table->exchange_gap_ms, table->timing.push_pull_min_ms,
+                                  table->timing.push_pull_max_ms * thousands);
     const struct entry *entry = roster_at(&table->roster, slot);
     struct address address = record_address(entry->record);
     exchange_start(table, entry_node(entry), &address, output);

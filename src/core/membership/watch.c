@@ -1,6 +1,7 @@
 /* Watches the next member in the ID ring through an idle connection (proto/gossip.md 4.10). When a
  * process exits, its host closes the connection at once, well before a probe would notice. A
  * firewall or a restart can also break the connection, so a loss only triggers a verification. */
+#include "base/backoff.h"
 #include "table.h"
 
 #define WATCH_AGAIN_MS     ((protocol_ms_t)5000)
@@ -40,9 +41,7 @@ static protocol_ms_t next_pause_ms(const struct member_table *table)
 {
     const struct watch *watch = &table->watch;
     bool lasted = table->now_ms - watch->since_ms > watch->pause_ms;
-    bool first = watch->pause_ms == 0;
-    protocol_ms_t pause_ms = first || lasted ? WATCH_AGAIN_MS : 2 * watch->pause_ms;
-    return pause_ms < WATCH_AGAIN_MAX_MS ? pause_ms : WATCH_AGAIN_MAX_MS;
+    return backoff_next_ms(lasted ? 0 : watch->pause_ms, WATCH_AGAIN_MS, WATCH_AGAIN_MAX_MS);
 }
 
 void member_watch_lost(struct member_table *table, struct instant now, uint64_t node,

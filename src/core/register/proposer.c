@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "register_internal.h"
@@ -114,7 +115,7 @@ void operation_send(struct registers *registers, struct operation *operation, ui
 /* Sends the request to the targets that have not responded. */
 static void send_rest(struct registers *registers, struct operation *operation)
 {
-    uint64_t round_ms = (uint64_t)ROUND_MS << (operation->attempts < 3 ? operation->attempts : 3);
+    uint64_t round_ms = backoff_ms(operation->attempts + 1, ROUND_MS, UINT64_C(8) * ROUND_MS);
     operation->sent_boot_ms = registers->now.boot_ms;
     operation->due_boot_ms =
         registers->now.boot_ms + prng_between(&registers->prng, round_ms, round_ms + round_ms / 4);
@@ -193,7 +194,6 @@ static void prolong(struct operation *operation, boot_ms_t boot_ms)
 
 static void try_again(struct registers *registers, struct operation *operation)
 {
-    uint64_t most_ms = (uint64_t)BACKOFF_MS << (operation->attempts < 6 ? operation->attempts : 6);
     if (operation->verb == VERB_COLLECT) { /* Give up: a client is using the key again. */
         operation_finish(registers, operation, REGISTER_UNAVAILABLE);
         return;
@@ -212,7 +212,8 @@ static void try_again(struct registers *registers, struct operation *operation)
     if (operation->verb != REGISTER_READ)
         operation->needs_ballot = operation->contends = false;
     /* On slow disks, a competing proposer needs as long for its round as this one did. */
-    most_ms = max_u64(min_u64(most_ms, BACKOFF_MS_MAX), 2 * operation->slow_ms);
+    const uint64_t most_ms = max_u64(backoff_ms(operation->attempts, BACKOFF_MS, BACKOFF_MS_MAX),
+                                     2 * operation->slow_ms);
     wait(registers, operation, prng_between(&registers->prng, 1, most_ms));
     if (operation->slow_ms != 0)
         prolong(operation, operation->due_boot_ms);

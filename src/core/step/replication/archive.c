@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "core_internal.h"
 #include "shoal/set_aside.h"
 
@@ -15,7 +16,7 @@
 /* Pause between archive copies. It doubles, up to the maximum, after each copy that brings nothing
  * new, as happens if the peer is behind or has different limits. */
 #define PAUSE_MIN_MS 250
-#define PAUSE_MAX_MS 300000
+#define PAUSE_MAX_MS 256000
 /* Maximum entries searched and objects set aside per step. Either limit takes about a
  * millisecond. */
 #define SWEEP_ENTRIES_MAX 2048
@@ -82,10 +83,9 @@ static void take_page(struct core *core, const struct address *address,
         request_page(core, address, &page->next);
         return;
     }
-    if (store_archive_hash(core->store) != archive->hash_before || archive->pause_ms == 0)
-        archive->pause_ms = PAUSE_MIN_MS;
-    else if (archive->pause_ms * 2 <= PAUSE_MAX_MS)
-        archive->pause_ms *= 2;
+    if (store_archive_hash(core->store) != archive->hash_before)
+        archive->pause_ms = 0;
+    archive->pause_ms = (uint32_t)backoff_next_ms(archive->pause_ms, PAUSE_MIN_MS, PAUSE_MAX_MS);
     archive->next_boot_ms = core->now.boot_ms + archive->pause_ms;
     archive->caught_up = true;
     if (core->bootstrap.pending)

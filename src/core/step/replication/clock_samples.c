@@ -3,6 +3,7 @@
  * usable sample and is dropped. */
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "core_internal.h"
 
 /* Maximum round-trip time of a usable sample. The error is up to half of this. */
@@ -102,7 +103,7 @@ void clocks_tick(struct core *core)
         return;
     poll_peers(core);
     clock->poll_boot_ms = core->now.boot_ms + clock->poll_ms;
-    clock->poll_ms = clock->poll_ms * 2 < QUERY_SOON_MS ? clock->poll_ms * 2 : QUERY_SOON_MS;
+    clock->poll_ms = (uint32_t)backoff_next_ms(clock->poll_ms, POLL_MIN_MS, QUERY_SOON_MS);
 }
 
 boot_ms_t clocks_deadline(const struct core *core)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -342,8 +343,8 @@ static void send_queries(struct core *core, struct ack *ack)
     }
     ack->queried_up_to = 0;
     ack->query_boot_ms = core->now.boot_ms + ack->query_again_ms;
-    if (ack->query_again_ms < QUERY_AGAIN_MAX_MS)
-        ack->query_again_ms *= 2;
+    ack->query_again_ms =
+        (uint32_t)backoff_next_ms(ack->query_again_ms, QUERY_AGAIN_MIN_MS, QUERY_AGAIN_MAX_MS);
 }
 
 static void add_holder(struct ack *ack, size_t at, struct holder holder)

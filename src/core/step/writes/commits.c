@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -233,7 +234,7 @@ static void transmit(struct core *core, struct commit *commit)
 {
     struct wire_commit message = message_of(core, commit);
     buf_auto_t payload = BUF_INIT;
-    uint64_t hops[HOPS_MAX], delay_ms = RESEND_MIN_MS;
+    uint64_t hops[HOPS_MAX];
     for (size_t i = 0; i < commit->list.count; i++) {
         if ((commit->waiting & 1u << i) == 0)
             continue;
@@ -248,10 +249,7 @@ static void transmit(struct core *core, struct commit *commit)
             datagram_outbox_add(core, hops[k - 1], bytes);
     }
     const uint32_t doublings = is_impatient(core, commit) ? 0 : commit->sends_count;
-    for (uint32_t i = 0; i < doublings && delay_ms < RESEND_MAX_MS; i++)
-        delay_ms *= 2;
-    if (delay_ms > RESEND_MAX_MS)
-        delay_ms = RESEND_MAX_MS;
+    uint64_t delay_ms = backoff_ms(doublings + 1, RESEND_MIN_MS, RESEND_MAX_MS);
     if (payload.size_bytes > DATAGRAM_BYTES_MAX)
         delay_ms *= STREAM_RESEND_FACTOR;
     commit->sends_count++;
