@@ -8,7 +8,22 @@
 #include "base/backoff.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/state_table.h"
 #include "register_internal.h"
+
+/* An attempt can start over at any time, but only promises lead to the accept phase (3.3). */
+#define NEXT_ATTEMPT                                                                               \
+    (STATE_BIT(PHASE_WAITING) | STATE_BIT(PHASE_READING) | STATE_BIT(PHASE_PREPARING))
+
+static const struct state_row operation_phases[] = {
+    [PHASE_WAITING] = {"waiting",
+                       NEXT_ATTEMPT | STATE_BIT(PHASE_LISTING) | STATE_BIT(PHASE_EXTENDING)},
+    [PHASE_READING] = {"reading", NEXT_ATTEMPT},
+    [PHASE_PREPARING] = {"preparing", NEXT_ATTEMPT | STATE_BIT(PHASE_ACCEPTING)},
+    [PHASE_ACCEPTING] = {"accepting", NEXT_ATTEMPT},
+    [PHASE_LISTING] = {"listing", STATE_BIT(PHASE_WAITING)},
+    [PHASE_EXTENDING] = {"extending", 0}, /* It has one attempt (5.5). */
+};
 
 static uint64_t new_id(struct registers *registers)
 {
@@ -134,7 +149,7 @@ static void send_all(struct registers *registers, struct operation *operation)
 
 static void wait(struct registers *registers, struct operation *operation, uint64_t wait_ms)
 {
-    operation->phase = PHASE_WAITING;
+    STATE_SET(operation_phases, operation->phase, PHASE_WAITING);
     operation->due_boot_ms = registers->now.boot_ms + wait_ms;
 }
 
@@ -164,18 +179,18 @@ void operation_begin(struct registers *registers, struct operation *operation)
     register_quorum_of(&registers->roster, lists || operation->verb == VERB_DECIDE,
                        &operation->quorum);
     if (lists) {
-        operation->phase = PHASE_LISTING;
+        STATE_SET(operation_phases, operation->phase, PHASE_LISTING);
         /* Use a new ID, so that a late final page from an earlier attempt cannot end this listing
          * early. */
         operation->id = new_id(registers);
         listing_begin(operation);
     } else if (operation->verb == REGISTER_EXTEND) {
-        operation->phase = PHASE_EXTENDING;
+        STATE_SET(operation_phases, operation->phase, PHASE_EXTENDING);
         operation->ballot = ballot_of_known(&operation->known);
     } else if (attempt_reads_first(operation) && !operation->needs_ballot) {
-        operation->phase = PHASE_READING;
+        STATE_SET(operation_phases, operation->phase, PHASE_READING);
     } else {
-        operation->phase = PHASE_PREPARING;
+        STATE_SET(operation_phases, operation->phase, PHASE_PREPARING);
         operation->ballot = next_ballot(registers);
     }
     /* Needs every voter (6.2); no roster change is in progress. */
@@ -232,8 +247,11 @@ static void begin_with_ballot(struct registers *registers, struct operation *ope
 static void accept_value(struct registers *registers, struct operation *operation,
                          enum register_outcome outcome)
 {
+    /* A ballot carries one value, and a quorum has promised it to this node (3.1, 3.3). */
+    ASSERT(operation->phase == PHASE_PREPARING && operation->ballot.node == registers->config.node);
+    ASSERT(register_quorum_is_met(&operation->quorum, operation->responded));
     operation->outcome = outcome;
-    operation->phase = PHASE_ACCEPTING;
+    STATE_SET(operation_phases, operation->phase, PHASE_ACCEPTING);
     send_all(registers, operation);
 }
 
@@ -272,7 +290,7 @@ static void decide(struct registers *registers, struct operation *operation)
     const struct wire_register_value *seen = attempt_best_value(registers, operation, &decoded);
     if (seen != NULL && is_tombstone(seen))
         note_counter(registers, seen->sequence);
-    if (attempt_finds_own(registers, operation, seen)) { /* An earlier attempt has succeeded. */
+    if (attempt_finds_own(registers, operation, seen)) { /* An earlier attempt won (3.4). */
         report_value(registers, operation, REGISTER_DONE);
         return;
     }
@@ -311,6 +329,8 @@ static void decide(struct registers *registers, struct operation *operation)
 /* Finishes the operation if a read settles it, and otherwise chooses the intent of its ballot. */
 static void read_quorum(struct registers *registers, struct operation *operation)
 {
+    ASSERT(operation->phase == PHASE_READING);
+    ASSERT(register_quorum_is_met(&operation->quorum, operation->responded));
     struct wire_register_value decoded, value;
     const struct wire_register_value *seen = attempt_best_value(registers, operation, &decoded);
     enum change change =
@@ -335,6 +355,7 @@ static void read_quorum(struct registers *registers, struct operation *operation
 
 static void count_response(struct operation *operation, uint32_t bit)
 {
+    ASSERT(bit != 0 && (operation->responded & bit) == 0); /* Each voter counts once (4.1). */
     operation->responded |= bit;
     uint32_t count = register_quorum_count(operation->responded);
     operation->responses_max = count > operation->responses_max ? count : operation->responses_max;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/state_table.h"
 #include "register_internal.h"
 
 /* Keeps the ballots and fencing tokens of concurrent resets apart in most cases. */
@@ -183,8 +184,18 @@ static bool is_first_of_many(const struct registers *registers,
 
 /* ---- Roster changes */
 
+/* The driver performs one step of a change at a time (proto/registers.md 4.2). */
+static const struct state_row driver_phases[] = {
+    [DRIVER_IDLE] = {"idle", STATE_BIT(DRIVER_LISTING) | STATE_BIT(DRIVER_COPYING) |
+                                 STATE_BIT(DRIVER_DECIDING)},
+    [DRIVER_LISTING] = {"listing", STATE_BIT(DRIVER_IDLE)},
+    [DRIVER_COPYING] = {"copying", STATE_BIT(DRIVER_IDLE)},
+    [DRIVER_DECIDING] = {"deciding", STATE_BIT(DRIVER_IDLE)},
+};
+
 static void propose(struct registers *registers, const struct register_roster *roster)
 {
+    ASSERT(roster->epoch == registers->roster.epoch + 1);
     char key[40];
     buf_auto_t body = BUF_INIT;
     struct wire_roster wire = register_roster_to_wire(roster);
@@ -197,7 +208,7 @@ static void propose(struct registers *registers, const struct register_roster *r
                       (struct bytes){body.data, body.size_bytes}, 0);
     if (operation == NULL)
         return;
-    registers->driver.phase = DRIVER_DECIDING;
+    STATE_SET(driver_phases, registers->driver.phase, DRIVER_DECIDING);
     operation_begin(registers, operation);
 }
 
@@ -220,6 +231,7 @@ static void propose_voters(struct registers *registers, bool copied)
 
 static void propose_joint(struct registers *registers, const uint64_t *next, size_t next_count)
 {
+    ASSERT(registers->roster.next_count == 0); /* Changes do not overlap (4.2). */
     struct register_roster roster = registers->roster;
     if (roster.epoch >= ROSTER_EPOCH_MAX)
         return;
@@ -278,7 +290,7 @@ static void take_keys(struct registers *registers, const struct operation *opera
         driver->keys[driver->keys_count++] = bytes_copy(
             (struct bytes){(const uint8_t *)REGISTER_PROBE_KEY, sizeof(REGISTER_PROBE_KEY) - 1});
     }
-    driver->phase = DRIVER_COPYING;
+    STATE_SET(driver_phases, driver->phase, DRIVER_COPYING);
     copy_some(registers);
     copies_over(registers);
 }
@@ -329,11 +341,11 @@ void driver_done(struct registers *registers, const struct operation *operation,
     struct driver *driver = &registers->driver;
     bool done = outcome == REGISTER_DONE;
     if (operation->verb == VERB_DECIDE) {
-        driver->phase = DRIVER_IDLE;
+        STATE_SET(driver_phases, driver->phase, DRIVER_IDLE);
         if (done)
             take_decision(registers, operation);
     } else if (operation->verb == VERB_KEYS && driver->phase == DRIVER_LISTING) {
-        driver->phase = DRIVER_IDLE;
+        STATE_SET(driver_phases, driver->phase, DRIVER_IDLE);
         if (done)
             take_keys(registers, operation);
     } else if (operation->verb == VERB_COPY && driver->phase == DRIVER_COPYING) {
@@ -348,11 +360,12 @@ void driver_done(struct registers *registers, const struct operation *operation,
 
 static void list_keys(struct registers *registers)
 {
+    ASSERT(registers->roster.next_count > 0);
     struct operation *operation = operation_new(registers, VERB_KEYS, (struct bytes){.data = NULL},
                                                 (struct bytes){.data = NULL}, 0);
     if (operation == NULL)
         return;
-    registers->driver.phase = DRIVER_LISTING;
+    STATE_SET(driver_phases, registers->driver.phase, DRIVER_LISTING);
     operation_begin(registers, operation);
 }
 

@@ -1,10 +1,40 @@
 /* The exchanges of messages of a coordinated write: whom the origin asks, and whose responses it
  * needs (proto/commits.md 3). */
+#include "base/state_table.h"
 #include "commits.h"
 
 /* How long a round waits for the nodes to agree on the coordinator. Nodes that cannot reach each
  * other may never agree. */
 #define DISAGREEMENT_MS 1000
+
+/* A write can start over or fail until the origin stores it (3). From then on, the reply waits for
+ * the disks. */
+#define AFTER_UNSTORED                                                                             \
+    (STATE_BIT(COMMIT_FETCHING) | STATE_BIT(COMMIT_ANNOUNCING) | STATE_BIT(COMMIT_PROPOSING) |     \
+     STATE_BIT(COMMIT_REPLICATING) | STATE_BIT(COMMIT_FINISHED))
+
+static const struct state_row commit_phases[] = {
+    [COMMIT_NEW] = {"new", AFTER_UNSTORED},
+    [COMMIT_FETCHING] = {"fetching", AFTER_UNSTORED},
+    [COMMIT_ANNOUNCING] = {"announcing", AFTER_UNSTORED},
+    [COMMIT_PROPOSING] = {"proposing", AFTER_UNSTORED},
+    [COMMIT_REPLICATING] = {"replicating", STATE_BIT(COMMIT_DECIDED)},
+    [COMMIT_DECIDED] = {"decided", STATE_BIT(COMMIT_FINISHED)},
+    [COMMIT_FINISHED] = {"finished", 0},
+};
+
+void commit_enter(struct commit *commit, enum commit_phase phase)
+{
+    /* A request gets one reply, and a read writes nothing. */
+    ASSERT(commit->phase != COMMIT_FINISHED);
+    ASSERT(commit->request.verb != CORE_FETCH || phase == COMMIT_FETCHING ||
+           phase == COMMIT_FINISHED);
+    /* The origin can recognize every version that it has sent (3). */
+    ASSERT((phase != COMMIT_ANNOUNCING && phase != COMMIT_PROPOSING) || commit->stamps_count > 0);
+    /* A voter that carries out a deletion does not announce it again (9). */
+    ASSERT(phase != COMMIT_ANNOUNCING || !commit->is_resumed);
+    STATE_SET(commit_phases, commit->phase, phase);
+}
 
 static struct register_quorum current_voters(const struct core *core)
 {
@@ -32,7 +62,7 @@ static void update_waiting(const struct core *core, struct commit *commit)
 void commit_begin_round(struct core *core, struct commit *commit, enum commit_phase phase,
                         unsigned int required, bool needs_quorum)
 {
-    commit->phase = phase;
+    commit_enter(commit, phase);
     commit->round = ++core->commits->last_round;
     commit->required = required;
     commit->needs_quorum = needs_quorum;
@@ -66,6 +96,7 @@ void commit_begin_handover(struct core *core, struct commit *commit)
 void commit_take_result(struct core *core, struct commit *commit,
                         const struct wire_commit_result *result)
 {
+    ASSERT(commit->round == result->round && commit->phase < COMMIT_DECIDED);
     const unsigned int position = coordinator_position(&commit->list, result->responder);
     if (commit->phase == COMMIT_PROPOSING) {
         /* The target may have passed the proposal on to the node that it considers first. */

@@ -1,5 +1,5 @@
 /* Takes a coordinated write through its steps on the origin: fetch, announce, propose and
- * replicate (proto/commits.md 3). */
+ * replicate. Section numbers refer to proto/commits.md, and steps to its section 3. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -17,7 +17,7 @@ static void fetch_from_coordinator(struct core *core, struct commit *commit)
 
 static void finish(struct core *core, struct commit *commit, const struct error *error)
 {
-    commit->phase = COMMIT_FINISHED;
+    commit_enter(commit, COMMIT_FINISHED);
     effects_reply(core->effects, commit->request.id, error->code, (struct bytes){.data = NULL},
                   "%s", error->message);
 }
@@ -34,6 +34,7 @@ static void fail_to_store(struct core *core, struct commit *commit, struct error
 
 void commit_give_up(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase < COMMIT_DECIDED);
     struct error error = ERROR_INIT;
     if (commit->stamps_count > 0)
         (void)error_set(&error, ERROR_TIMEOUT,
@@ -46,7 +47,7 @@ void commit_give_up(struct core *core, struct commit *commit)
                         commit->key);
     if (commit->phase == COMMIT_REPLICATING) {
         commit->decision = error;
-        commit->phase = COMMIT_DECIDED;
+        commit_enter(commit, COMMIT_DECIDED);
     } else {
         finish(core, commit, &error);
     }
@@ -70,10 +71,12 @@ static void begin_replication(struct core *core, struct commit *commit, uint64_t
                        commit->request.commit == CORE_COMMIT_QUORUM);
 }
 
-/* Stores the proposal, and starts to replicate it. `holder` is a node that is known to have it, or
- * 0. */
+/* Stores the proposal, and starts to replicate it (step 3). `holder` is a node that is known to
+ * have it, or 0. */
 static void accept(struct core *core, struct commit *commit, uint64_t holder)
 {
+    ASSERT(commit->phase < COMMIT_REPLICATING); /* A write takes effect at most once. */
+    ASSERT(commit->proposal.record.version.node == core->node);
     struct wire_object *object = &commit->proposal.record;
     struct store_change change;
     struct error error = ERROR_INIT;
@@ -136,7 +139,7 @@ static bool recognize(struct core *core, struct commit *commit)
 
 /* ---- Proposals */
 
-/* Makes an announced deletion this node's proposal. Returns false if it is outdated. */
+/* Makes an announced deletion this node's proposal (9). Returns false if it is outdated. */
 static bool adopt(struct core *core, struct commit *commit)
 {
     struct wire_object *record = &commit->proposal.record;
@@ -160,6 +163,7 @@ static bool adopt(struct core *core, struct commit *commit)
  * changes nothing. */
 static bool build(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase < COMMIT_REPLICATING);
     struct store_request write;
     struct error error = ERROR_INIT;
     commits_enter_trail(core, commit->key);
@@ -184,7 +188,7 @@ static bool build(struct core *core, struct commit *commit)
 /* Replies to a write that `build` has turned down. */
 static void finish_unchanged(struct core *core, struct commit *commit)
 {
-    commit->phase = COMMIT_FINISHED;
+    commit_enter(commit, COMMIT_FINISHED);
     if (!commit->is_resumed)
         request_write_locally(core, &commit->request);
     if (commit->is_current)
@@ -212,6 +216,7 @@ static void announce(struct core *core, struct commit *commit)
     commit->announced_boot_ms = min_u64(commit->announced_boot_ms, core->now.boot_ms);
 }
 
+/* Starts step 2, in the current term of the majority (8). */
 static void propose(struct core *core, struct commit *commit)
 {
     struct wire_object *record = &commit->proposal.record;
@@ -252,7 +257,7 @@ static bool may_still_win(const struct core *core, const struct commit *commit)
                             commit->base_precedence);
 }
 
-/* Returns true if only a change of the companion prevents the proposal. */
+/* Returns true if only a change of the companion prevents the proposal (7). */
 static bool has_lost_to_companion(const struct core *core, const struct commit *commit)
 {
     return may_still_win(core, commit) && request_has_old_companion(core, &commit->request);
@@ -290,8 +295,10 @@ static void yield_to_newest(struct core *core, struct commit *commit)
         evaluate(core, commit);
 }
 
+/* Ends step 1. An earlier proposal must be resolved before the origin builds another. */
 static void after_fetch(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase == COMMIT_FETCHING && commit->waiting == 0);
     commit->is_current = true;
     if (commit->request.verb == CORE_FETCH) {
         finish(core, commit, &ERROR_INIT);
@@ -329,6 +336,7 @@ static void after_announcement(struct core *core, struct commit *commit)
 
 static void after_rejection(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase == COMMIT_PROPOSING);
     commit->is_current = true;
     if (recognize(core, commit))
         return;
@@ -341,8 +349,10 @@ static void after_rejection(struct core *core, struct commit *commit)
         yield_to_newest(core, commit);
 }
 
+/* Ends step 2 with the coordinator's verdict (4). */
 static void after_verdict(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase == COMMIT_PROPOSING && commit->waiting == 0);
     struct error error = ERROR_INIT;
     switch (commit->verdict) {
     case WIRE_COMMIT_VERDICT_ACCEPTED:
@@ -391,7 +401,7 @@ static void watch_proposal(struct core *core, struct commit *commit)
         after_rejection(core, commit);
 }
 
-/* The write yields to every write of the majority. It keeps its version, so that a slow
+/* The write yields to every write of the majority (8). It keeps its version, so that a slow
  * coordinator's copy cannot overrule the writes that follow it. */
 static void accept_undecided(struct core *core, struct commit *commit)
 {
@@ -401,6 +411,7 @@ static void accept_undecided(struct core *core, struct commit *commit)
 
 void commit_decide_locally(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase < COMMIT_DECIDED);
     if (commit->request.verb == CORE_FETCH) {
         finish(core, commit, &ERROR_INIT);
         return;
@@ -412,7 +423,7 @@ void commit_decide_locally(struct core *core, struct commit *commit)
             finish_unchanged(core, commit);
     }
     if (commit->phase == COMMIT_REPLICATING)
-        commit->phase = COMMIT_DECIDED;
+        commit_enter(commit, COMMIT_DECIDED);
 }
 
 /* ---- Events */
@@ -456,6 +467,7 @@ static void start(struct core *core, struct commit *commit)
  * deletion cannot be replaced. */
 static void confirm(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase == COMMIT_REPLICATING && commit->waiting == 0);
     const struct wire_object *record = &commit->proposal.record;
     bool lost = commit->verdict == WIRE_COMMIT_VERDICT_REJECTED ||
                 outcome_of(core, commit, record->version.hlc) == STORE_OUTCOME_LOST;
@@ -475,7 +487,7 @@ static void confirm(struct core *core, struct commit *commit)
     else if (is_in_doubt && !is_gone)
         commit_give_up(core, commit);
     acks_set_coordinator(core, commit->request.id, commit->list.nodes[0].node);
-    commit->phase = COMMIT_DECIDED;
+    commit_enter(commit, COMMIT_DECIDED);
 }
 
 /* A tombstone wins every merge, so a write that may lead to one must not rely on an earlier
@@ -486,8 +498,8 @@ static bool may_delete(const struct core *core, const struct commit *commit)
            store_last_mark(core->store, commit->key) != WIRE_DELETION_MARK_NONE;
 }
 
-/* Returns true if the next step has to wait for the voters. A verdict never does, unless it leads
- * to another proposal. */
+/* Returns true if the next step has to wait for the voters (8). A verdict never does, unless it
+ * leads to another proposal. */
 static bool awaits_voters(struct core *core, struct commit *commit)
 {
     if (commit->request.verb == CORE_FETCH || majority_is_lost(core) ||

@@ -280,7 +280,7 @@ static void reply_if_ready(struct core *core, struct commit *commit)
     if (!fails && commit->proposal.record.precedence == commit->base_precedence &&
         registers_roster(core->registers)->epoch != 0)
         (void)snprintf(commit->decision.message, ERROR_MESSAGE_BYTES_MAX, "%s", MINORITY_WARNING);
-    commit->phase = COMMIT_FINISHED;
+    commit_enter(commit, COMMIT_FINISHED);
     effects_reply(core->effects, commit->request.id, result->code,
                   (struct bytes){commit->payload.data, fails ? 0 : commit->payload.size_bytes},
                   "%s", result->message);

@@ -140,6 +140,8 @@ boot_ms_t commits_deadline(const struct core *core);
 void commits_validate(const struct core *core);
 
 /* ---- commit_rounds.c */
+/* Changes the phase. Asserts that the transition is legal, and what the new phase requires. */
+void commit_enter(struct commit *commit, enum commit_phase phase);
 /* Starts an exchange with the nodes at the positions `required`, other than this node. */
 void commit_begin_round(struct core *core, struct commit *commit, enum commit_phase phase,
                         unsigned int required, bool needs_quorum);
