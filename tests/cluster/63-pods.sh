@@ -36,7 +36,7 @@ spec:
     env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
     command: [/bin/sh, -c, 'id -G; touch /fast/x /own/x; stat -c "%g %n" /fast/x /own/x; cat /etc/one.conf; echo;
       ls /data/logs; trap "echo INT >>/host/said; exit 0" INT;
-      while :; do printf "\0\0\7\0\0\0\0\0\1\0\0\0\0\2\10\1" | nc -l -p 5000 >/dev/null & wait $!; done']
+      while :; do printf "\0\0\0\4\0\0\0\0\0\0\0\1\1\4\0\0\0\1\210\0\0\7\0\0\0\0\0\1\0\0\0\0\2\10\1" | nc -l -p 5000 >/dev/null & wait $!; done']
     volumeMounts:
     - {name: data, mountPath: /data}
     - {name: data, mountPath: /own, subPathExpr: logs/$(POD)}

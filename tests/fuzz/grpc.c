@@ -51,8 +51,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     const struct bytes input = {data, size_bytes}, request = bytes_of_string("");
     buf_auto_t whole = BUF_INIT;
     buf_auto_t pieces = BUF_INIT;
-    feed(grpc_session_new_client("/a/b", request), input, size_bytes, &whole);
-    feed(grpc_session_new_client("/a/b", request), input, 1, &pieces);
+    feed(grpc_session_new_client("localhost", "shoal", "/a/b", request), input, size_bytes, &whole);
+    feed(grpc_session_new_client("localhost", "shoal", "/a/b", request), input, 1, &pieces);
     /* After a stream error, nghttp2 skips data only once it has sent the reset. */
     if (pieces.size_bytes <= whole.size_bytes &&
         !bytes_equal(bytes_of_buf(&pieces), (struct bytes){whole.data, pieces.size_bytes}))

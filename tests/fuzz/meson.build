@@ -39,7 +39,6 @@ fuzz_harnesses = [
   ['channels', [websocket_dep, spdy_dep]],
   ['repository', [repository_private_dep]],
   ['grpc', [grpc_dep, device_dep, device_private_dep, csi_dep, csi_private_dep]],
-  ['grpc_health', [runtime_dep, runtime_private_dep]],
   ['gauges', [agent_dep, model_dep, declare_dependency(include_directories: include_directories('../../src/agent'))]],
   ['seccomp_profile', [runtime_dep, runtime_private_dep]],
 ]

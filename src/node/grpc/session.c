@@ -240,12 +240,16 @@ struct grpc_session *grpc_session_new_server(grpc_handler handler, void *user)
     return new_session(handler, user);
 }
 
-struct grpc_session *grpc_session_new_client(const char *method, struct bytes request)
+struct grpc_session *grpc_session_new_client(const char *authority, const char *user_agent,
+                                             const char *method, struct bytes request)
 {
-    const nghttp2_nv fields[] = {
-        FIELD(":method", "POST"), FIELD(":scheme", "http"),
-        FIELD(":path", method),   FIELD(":authority", "localhost"),
-        FIELD("te", "trailers"),  FIELD("content-type", "application/grpc")};
+    const nghttp2_nv fields[] = {FIELD(":method", "POST"),
+                                 FIELD(":scheme", "http"),
+                                 FIELD(":path", method),
+                                 FIELD(":authority", authority),
+                                 FIELD("user-agent", user_agent),
+                                 FIELD("te", "trailers"),
+                                 FIELD("content-type", "application/grpc")};
     struct grpc_session *session = new_session(NULL, NULL);
     struct stream *stream = &session->streams[0];
     put_message(stream, request);

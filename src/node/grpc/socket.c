@@ -159,7 +159,8 @@ struct grpc_connection *grpc_call(uv_loop_t *loop, const struct grpc_call_option
     struct error error = ERROR_INIT;
     const int fd = open_socket(options->path, false, &error);
     struct grpc_connection *call = new_connection(
-        loop, fd, grpc_session_new_client(options->method, options->request), options->timeout_ms);
+        loop, fd, grpc_session_new_client("localhost", "shoal", options->method, options->request),
+        options->timeout_ms);
     if (fd < 0)
         call->timer_error = error;
     call->user = options->user;

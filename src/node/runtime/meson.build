@@ -106,7 +106,6 @@ runtime_lib = static_library('runtime',
     'policy/capabilities.c',
     'policy/connection_use.c',
     'policy/evict.c',
-    'policy/grpc_health.c',
     'policy/id_ranges.c',
     'policy/linker_cache.c',
     'policy/passwd.c',
@@ -154,7 +153,7 @@ runtime_lib = static_library('runtime',
   ),
   c_args: gnu_source,
   include_directories: runtime_inc,
-  dependencies: [base_dep, os_dep, wire_dep, dirtree_dep, tar_dep, http1_dep, pool_dep, tcp_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
+  dependencies: [base_dep, os_dep, wire_dep, dirtree_dep, tar_dep, http1_dep, grpc_dep, pool_dep, tcp_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
 runtime_dep = declare_dependency(link_with: runtime_lib, include_directories: runtime_inc,
   dependencies: [base_dep, os_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
 # Exposes the internal headers to the fuzz harness.

@@ -16,10 +16,10 @@
 #include "base/utf8.h"
 #include "common/ip.h"
 #include "common/netns.h"
+#include "grpc/health.h"
 #include "http1/request.h"
 #include "lifecycle/open_requests.h"
 #include "os/sockaddr.h"
-#include "policy/grpc_health.h"
 #include "probe_worker.h"
 #include "tcp/query.h"
 
@@ -119,7 +119,8 @@ static int write_request(const struct socket_run *socket, struct buf *request, s
     if (action->kind == RUNTIME_ACTION_HTTP)
         write_http_request(socket, authority, request);
     else if (action->kind == RUNTIME_ACTION_GRPC)
-        grpc_health_request(authority, action->path != NULL ? action->path : "", request);
+        grpc_session_free(
+            grpc_health_begin(authority, action->path != NULL ? action->path : "", request));
     return request->overflowed ? error_set(error, ERROR_LIMIT, "the request is too long") : 0;
 }
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "grpc/health.h"
 #include "http1/response.h"
-#include "policy/grpc_health.h"
 #include "tcp/parser.h"
 #include "tcp/query.h"
 
@@ -18,20 +18,22 @@ static const char *explain_end(enum tcp_read end)
 /* The readers return the reply's message, or NULL if they have set it. */
 static const char *read_health(struct tcp_response *input, struct probe_reply *reply)
 {
-    struct grpc_health health = {.header_bytes = 0};
-    struct bytes data;
-    for (size_t size_bytes = 0; size_bytes <= GRPC_RESPONSE_BYTES_MAX;
+    buf_auto_t request = BUF_INIT; /* The agent has sent the real one. */
+    struct grpc_session *session = grpc_health_begin("localhost", "", &request);
+    const char *message = NULL;
+    bool is_serving = false;
+    struct bytes data = {.data = NULL};
+    for (size_t size_bytes = 0; message == NULL && size_bytes <= GRPC_RESPONSE_BYTES_MAX;
          size_bytes += data.size_bytes) {
-        const char *message = "";
         const enum tcp_read state = tcp_response_read(input, &data);
-        if (state != TCP_READ_DATA)
-            return explain_end(state);
-        const enum grpc_health_verdict verdict = grpc_health_feed(&health, data, &message);
-        reply->passed = verdict == GRPC_HEALTH_SERVING;
-        if (verdict != GRPC_HEALTH_MORE)
-            return message;
+        message = state == TCP_READ_DATA ? grpc_health_feed(session, data, &is_serving)
+                                         : explain_end(state);
     }
-    return "the response is not gRPC";
+    reply->passed = is_serving;
+    (void)snprintf(reply->message, sizeof(reply->message), "%s",
+                   message != NULL ? message : "the response is not gRPC");
+    grpc_session_free(session);
+    return NULL;
 }
 
 /* Only the status counts, even if the body is malformed. The message of a redirect is its body. */

@@ -2,7 +2,7 @@ runtime_test_inc = include_directories('../../../../src/node/runtime')
 runtime_test_deps = [runtime_dep, http1_dep, pool_dep, dirtree_dep, network_dep, tcp_dep, check_dep, cgroup_dep]
 runtime_test_args = gnu_source
 
-foreach name : ['device_rules', 'disk', 'grpc_health', 'linker_cache', 'policy', 'redirect', 'root_path', 'seccomp', 'seccomp_profiles', 'shim_client', 'worker']
+foreach name : ['device_rules', 'disk', 'linker_cache', 'policy', 'redirect', 'root_path', 'seccomp', 'seccomp_profiles', 'shim_client', 'worker']
   test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', c_args: runtime_test_args,
     include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 endforeach

@@ -16,7 +16,8 @@ typedef int (*grpc_handler)(void *user, const char *method, struct bytes request
 struct grpc_session;
 
 /* A client makes one call. Copies the arguments. */
-struct grpc_session *grpc_session_new_client(const char *method, struct bytes request);
+struct grpc_session *grpc_session_new_client(const char *authority, const char *user_agent,
+                                             const char *method, struct bytes request);
 struct grpc_session *grpc_session_new_server(grpc_handler handler, void *user);
 void grpc_session_free(struct grpc_session *session);
 
