@@ -74,6 +74,9 @@ static int reject_unknown(const struct cli_arguments *arguments, const char *wor
         return error_set(error, ERROR_INVALID, "%s does not take a value", word);
     size_t length = strcspn(word, "=");
     (void)snprintf(typed, sizeof(typed), "%.*s", (int)length, word);
+    if (strcmp(typed, "--token-file") == 0 && arguments_accepts(arguments, "kubeconfig"))
+        return error_set(error, ERROR_INVALID,
+                         "unknown option --token-file; to reach another node, use --kubeconfig");
     model_nearest_init(&nearest, typed + strspn(typed, "-"));
     for (size_t i = 0; i < arguments->options_count; i++)
         model_nearest_offer(&nearest, arguments->options[i]->name);

@@ -19,10 +19,7 @@ const struct cli_option cli_options_remote[] = {
     {.name = "context", .value = "NAME", .help = "Kubeconfig context (default: the current one)"},
     {.name = "server",
      .value = "ADDRESS",
-     .help = "Agent address, unix:PATH or HOST[:PORT] (default: $SHOAL_SERVER)"},
-    {.name = "token-file",
-     .value = "FILE",
-     .help = "A node's key file, required for HOST (default: $SHOAL_TOKEN_FILE)"},
+     .help = "Socket of a local agent, as unix:PATH (default: $SHOAL_SERVER)"},
     {.name = NULL},
 };
 const struct cli_option cli_options_namespace[] = {CLI_OPTION_NAMESPACE, {.name = NULL}};

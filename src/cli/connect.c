@@ -102,10 +102,8 @@ static void choose(const struct cli *cli, const struct cli_arguments *arguments,
         server->skip_verify = false;
     } else {
         const char *address = cli_value(arguments, "server");
-        const char *token_file = cli_value(arguments, "token-file");
         address = address != NULL ? address : environment(cli, "SHOAL_SERVER");
         server->address = address != NULL ? address : CLI_SERVER_DEFAULT;
-        server->token_file = token_file != NULL ? token_file : environment(cli, "SHOAL_TOKEN_FILE");
         if (address == NULL && cli->program->agent_binary == NULL)
             reject_local_agent(arguments->command, &target->error);
     }

@@ -5,7 +5,6 @@
 #include <yaml.h>
 #include <zlib.h>
 
-#include "base/ascii.h"
 #include "cmd_internal.h"
 
 #ifdef __APPLE__
@@ -32,19 +31,6 @@ static void print_build(FILE *out)
         (void)fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
 }
 
-static int create_transport(uv_loop_t *loop, const struct cli_server *server,
-                            struct cli_transport *ret_transport, struct error *error)
-{
-    if (server->urls_count > 0)
-        return transport_https_create(loop, server, ret_transport, error);
-    if (string_has_prefix(server->address, "unix:"))
-        return transport_unix_create(loop, server, ret_transport, error);
-    return error_set(error, ERROR_UNSUPPORTED,
-                     "this binary has only the client, which reaches '%.200s' only through a "
-                     "kubeconfig; see `shoal help kubeconfig merge`",
-                     server->address);
-}
-
 static bool runs_on_node(void)
 {
     return false;
@@ -57,7 +43,7 @@ int main(int argc, char **argv)
         .version = SHOAL_VERSION,
         .print_build = print_build,
         .commands = commands,
-        .transport_factory = create_transport,
+        .transport_factory = transport_create,
         .runs_on_node = runs_on_node,
         .fetch = https_fetch,
         .image_push = image_push,

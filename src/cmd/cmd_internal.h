@@ -49,8 +49,6 @@ int transport_unix_create(uv_loop_t *loop, const struct cli_server *server,
                           struct cli_transport *ret_transport, struct error *error);
 int transport_https_create(uv_loop_t *loop, const struct cli_server *server,
                            struct cli_transport *ret_transport, struct error *error);
-int transport_tunnel_create(uv_loop_t *loop, const struct cli_server *server,
-                            struct cli_transport *ret_transport, struct error *error);
 
 /* The commit that the binary was built from, as commit.sh prints it. */
 extern const char build_commit[];

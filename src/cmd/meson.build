@@ -3,7 +3,7 @@ cmd_inc = include_directories('.')
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]
 commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: [find_program('commit.sh').full_path(), meson.project_source_root()])
-client_sources = files('fetch.c', 'push.c', 'transport_https.c', 'transport_unix.c')
+client_sources = files('fetch.c', 'push.c', 'transport.c', 'transport_https.c', 'transport_unix.c')
 if client_only
   shoal_exe = executable('shoal', 'client.c', client_sources, commit, c_args: cmd_args, install: true,
     dependencies: [cli_dep, registry_dep, archive_dep, sodium_dep], link_args: get_option('strip') ? ['-s'] : [])
@@ -37,8 +37,6 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'local_agent.c',
     'shutdown.c',
     'token.c',
-    'transport.c',
-    'transport_tunnel.c',
     'uninstall.c',
   ), client_sources, commit,
   include_directories: cmd_inc, dependencies: cmd_deps, c_args: cmd_args)

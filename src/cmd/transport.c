@@ -9,10 +9,8 @@ int transport_create(uv_loop_t *loop, const struct cli_server *server,
         return transport_https_create(loop, server, ret_transport, error);
     if (strncmp(server->address, "unix:", 5) == 0)
         return transport_unix_create(loop, server, ret_transport, error);
-    if (strchr(server->address, '/') != NULL)
-        return error_set(error, ERROR_INVALID,
-                         "--server must be unix:PATH or HOST[:PORT], not '%.200s'; for the HTTPS "
-                         "API, use --kubeconfig",
-                         server->address);
-    return transport_tunnel_create(loop, server, ret_transport, error);
+    return error_set(error, ERROR_INVALID,
+                     "--server must be unix:PATH, not '%.200s'; to reach another node, use "
+                     "--kubeconfig with the file that `shoal kubeconfig` prints",
+                     server->address);
 }

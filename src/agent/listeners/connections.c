@@ -353,6 +353,7 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
         return;
     struct remote *remote = MEM_NEW(struct remote);
     remote->agent = agent;
+    (void)peer;
     remote->tunnel = tunnel;
     const struct api_transport transport = {
         .context = remote,
@@ -363,7 +364,7 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
         .close = remote_close,
         .abort = remote_abort,
     };
-    remote->connection = api_connection_new(agent->api, &transport, !peer->is_client);
+    remote->connection = api_connection_new(agent->api, &transport, true);
     if (remote->connection == NULL) {
         mem_free(remote);
         return; /* The transport closes a tunnel that is not accepted. */

@@ -1,6 +1,6 @@
 /* Authenticates requests. Each node verifies tokens locally: credentials are replicated objects
  * (ACCESS_PREFIX) with token hashes, and service account tokens are signed (api/token.h). Root on
- * this node and holders of the cluster key are cluster administrators ("owners"). A tunnel from a
+ * this node is a cluster administrator (an "owner"). A tunnel from a
  * peer carries one request, which names its user or is anonymous. */
 #include <inttypes.h>
 #include <stdio.h>

@@ -82,8 +82,7 @@ static void on_idle_timeout(uv_timer_t *timer)
     struct client *client = timer->data;
     struct error error = ERROR_INIT;
     (void)error_set(&error, ERROR_TIMEOUT,
-                    "the agent at %s has not responded for %u s; try another one with --server or "
-                    "--context",
+                    "the agent at %s has not responded for %u s; try another one with --context",
                     client->address,
                     (client->request->idle_timeout_ms ? client->request->idle_timeout_ms
                                                       : CLIENT_IDLE_TIMEOUT_MS) /

@@ -218,7 +218,7 @@ static int fail(const struct rotation *rotation)
     if (rotation->is_unfinished)
         (void)fputs("The rotation is not finished, so the old keys may still be accepted. Run "
                     "`shoal key rotate`\n"
-                    "again. If your key file or kubeconfig file no longer works, run it as root "
+                    "again. If your kubeconfig file no longer works, run it as root "
                     "on a node.\n",
                     rotation->cli->io.err);
     return code;

@@ -9,8 +9,6 @@
 #include "base/assert.h"
 #include "base/big_endian.h"
 
-#define FLAG_CLIENT     0x01
-#define FLAGS_KNOWN     FLAG_CLIENT
 #define HELLO_EXPIRES   36 /* Offset of the expiry time in a hello. */
 #define HELLO_MAC       44 /* Offset of the MAC, which covers all earlier bytes. */
 #define MAC_BYTES       16
@@ -74,7 +72,7 @@ void seal_handshake_init_initiator(struct seal_handshake *handshake,
     memcpy(handshake->key, key->bytes, sizeof(handshake->key));
     ret_hello[0] = SEAL_HANDSHAKE_VERSION;
     ret_hello[1] = key->id;
-    ret_hello[2] = config->is_client ? FLAG_CLIENT : 0;
+    ret_hello[2] = 0;
     ret_hello[3] = (uint8_t)config->purpose;
     memcpy(ret_hello + 4, handshake->ephemeral_public, 32);
     store_be(ret_hello + HELLO_EXPIRES, config->cluster->token_expires_wall_s, 8);
@@ -222,15 +220,14 @@ static enum seal_verdict take_hello(struct seal_handshake *handshake, uint8_t *r
         return SEAL_FORGED;
     if (handshake->peer.by_token && load_be(hello + HELLO_EXPIRES, 8) <= handshake->now_wall_s)
         return SEAL_EXPIRED;
-    handshake->peer.version = hello[0];
-    handshake->peer.is_client = (hello[2] & FLAG_CLIENT) != 0;
+    /* An older client sets bit 0, and must not be reported as an incompatible node. */
+    handshake->peer.version = (hello[2] & 1) == 0 ? hello[0] : 0;
     if (hello[0] != SEAL_HANDSHAKE_VERSION) {
         ret_out[0] = SEAL_HANDSHAKE_VERSION;
         *ret_out_bytes = 1;
         return SEAL_BAD_VERSION;
     }
-    if ((hello[2] & ~FLAGS_KNOWN) != 0 || hello[3] < SEAL_PURPOSE_GOSSIP ||
-        hello[3] > SEAL_PURPOSE_WATCH)
+    if (hello[2] != 0 || hello[3] < SEAL_PURPOSE_GOSSIP || hello[3] > SEAL_PURPOSE_WATCH)
         return SEAL_BAD_FLAGS;
     handshake->peer.purpose = (enum seal_purpose)hello[3];
     memcpy(handshake->hello, hello, SEAL_HANDSHAKE_HELLO_BYTES);

@@ -94,7 +94,7 @@ static void report_handshake(const struct connection *connection, enum seal_verd
     const struct seal_peer *peer = &connection->handshake->peer;
     if (verdict == SEAL_UNKNOWN_KEY && callbacks->on_unknown_key != NULL)
         callbacks->on_unknown_key(callbacks->context, &connection->address, 0, peer->key_id);
-    else if (verdict == SEAL_BAD_VERSION && peer->version != 0 && !peer->is_client &&
+    else if (verdict == SEAL_BAD_VERSION && peer->version != 0 &&
              callbacks->on_incompatible_peer != NULL)
         callbacks->on_incompatible_peer(callbacks->context, &connection->address,
                                         peer->version < SEAL_HANDSHAKE_VERSION);
@@ -195,7 +195,6 @@ void connection_begin_handshake(struct connection *connection)
                                            .identity = &net->identity,
                                            .purpose = connection->peer.purpose,
                                            .expected_id = connection->expected_id,
-                                           .is_client = net->is_client,
                                            .key_id = connection->key_id,
                                            .now_wall_s =
                                                (uint64_t)clock_read(CLOCK_REALTIME).tv_sec};

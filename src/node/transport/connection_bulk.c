@@ -21,7 +21,7 @@ struct batch {
 
 bool connection_is_bulk(const struct connection *connection, size_t size_bytes)
 {
-    return connection->handler == &tunnel_handler && !connection->net->is_client &&
+    return connection->handler == &tunnel_handler &&
            connection->carried_bytes >= CARRIED_BYTES_MIN && size_bytes >= BATCH_BYTES_MIN;
 }
 

@@ -30,21 +30,19 @@ static void opened(struct connection *connection)
         (void)uv_timer_stop(&connection->timer);
     if (connection->paused)
         (void)uv_read_stop((uv_stream_t *)&connection->tcp);
-    if (net->callbacks.admits != NULL && !connection->peer.is_client &&
+    if (net->callbacks.admits != NULL &&
         !net->callbacks.admits(net->callbacks.context, connection->peer.id)) {
         connection_reject(connection, SEAL_BANNED);
         return;
     }
-    if (net->pairs != NULL && connection->peer.purpose == SEAL_PURPOSE_GOSSIP &&
-        !connection->peer.is_client)
+    if (net->pairs != NULL && connection->peer.purpose == SEAL_PURPOSE_GOSSIP)
         seal_pairs_learn(net->pairs, connection->peer.public_key);
     if (connection->outgoing) {
         net->stats.streams_opened++;
     } else {
         connection_tune_socket(connection);
-        /* A CLI client may open only HTTP tunnels. A join token serves only to request the keys. */
-        if ((connection->peer.purpose != SEAL_PURPOSE_HTTP && connection->peer.is_client) ||
-            (connection->peer.purpose != SEAL_PURPOSE_GOSSIP && connection->peer.by_token)) {
+        /* A join token serves only to request the keys. */
+        if (connection->peer.purpose != SEAL_PURPOSE_GOSSIP && connection->peer.by_token) {
             connection_reject(connection, SEAL_BAD_FLAGS);
             return;
         }

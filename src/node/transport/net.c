@@ -133,19 +133,6 @@ int net_open(uv_loop_t *loop, const struct net_config *config,
                                        : -1;
 }
 
-int net_open_client(uv_loop_t *loop, const struct seal_cluster *cluster, struct net **ret_net,
-                    struct error *error)
-{
-    if (seal_init(error) != 0)
-        return -1;
-    struct net *net = net_new(loop, cluster);
-    fill_config(net, &(struct net_config){.connections_max = 0});
-    net->is_client = true;
-    seal_random_identity(&net->identity);
-    *ret_net = net;
-    return 0;
-}
-
 int net_open_joiner(uv_loop_t *loop, const struct seal_cluster *cluster,
                     const struct seal_identity *identity, const struct net_callbacks *callbacks,
                     struct net **ret_net, struct error *error)
@@ -213,12 +200,11 @@ void net_set_cluster(struct net *net, const struct seal_cluster *cluster)
     for (struct connection *connection = TAILQ_FIRST(&net->connections); connection != NULL;
          connection = next) {
         next = TAILQ_NEXT(connection, entry);
-        const bool is_tunnel = connection->peer.purpose == SEAL_PURPOSE_HTTP;
-        /* A node's tunnel carries one request, which may finish. A client's carries any number. */
-        if (connection->state != CONNECTION_OPEN || (is_tunnel && !connection->peer.is_client) ||
+        /* A tunnel carries one request, which may finish. */
+        if (connection->state != CONNECTION_OPEN || connection->peer.purpose == SEAL_PURPOSE_HTTP ||
             seal_cluster_find_key(cluster, connection->peer.key_id) != NULL)
             continue;
-        if (is_tunnel || connection == net->watch)
+        if (connection == net->watch)
             connection_fail_soon(connection, ECONNRESET, "key rotation closed the connection to");
         else
             connection_end(connection, NULL, true);

@@ -31,9 +31,8 @@ struct net {
     struct seal_replay *replay;
     struct net_stats stats;
     struct address address;
-    struct udp *udp; /* NULL for a client. */
+    struct udp *udp; /* NULL for a joiner. */
     uv_tcp_t listener;
-    bool is_client;
     bool closing;
     /* Timer that resets `accepts_count`. Because this handle always exists, net_close() always
      * completes from the event loop. */

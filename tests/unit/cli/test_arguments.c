@@ -52,6 +52,7 @@ static const struct misuse misuses[] = {
     {{"completion", "tcsh"}, 2, "specify a shell: bash, zsh or fish"},
     {{"help", "gte"}, 2, "unknown command 'gte'; did you mean 'get'?"},
     {{"--sevrer", "x", "get", "pods"}, 2, "unknown option --sevrer; did you mean --server?"},
+    {{"get", "pods", "--token-file", "key"}, 2, "to reach another node, use --kubeconfig"},
     {{"--server", "x", "help"}, 2, "help: unknown option --server"},
     {{"-n", "x", "help"}, 2, "help: unknown option --namespace"},
     {{"top"}, 2, "top: specify a kind: shoal top nodes, or shoal top pods"},

@@ -1,19 +1,14 @@
-/* Tests both transports to an agent against an echo server, and the errors when nothing is
+/* Tests the local transport to an agent against an echo server, and the errors when nothing is
  * listening. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cmd_internal.h"
-#include "seal/random.h"
-#include "transport/token_file.h"
-#include "transport/tunnel.h"
 
 #define LARGE_BYTES ((size_t)3 << 20)
 
@@ -144,12 +139,12 @@ static void on_closed(void *context, const struct error *error)
         mine->error = *error;
 }
 
-static void talk(struct mine *mine, const char *address, const char *token_file)
+static void talk(struct mine *mine, const char *address)
 {
     struct error error = ERROR_INIT;
     const struct cli_stream_callbacks callbacks = {
         .context = mine, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
-    const struct cli_server server = {.address = address, .token_file = token_file};
+    const struct cli_server server = {.address = address};
     mine->right = true;
     ck_assert_msg(transport_create(&loop, &server, &mine->transport, &error) == 0, "%s",
                   error.message);
@@ -163,8 +158,7 @@ static void talk(struct mine *mine, const char *address, const char *token_file)
 
 static void setup(void)
 {
-    struct error error = ERROR_INIT;
-    ASSERT(uv_loop_init(&loop) == 0 && seal_init(&error) == 0);
+    ASSERT(uv_loop_init(&loop) == 0);
     (void)snprintf(directory, sizeof(directory), "/tmp/shoal-cmd-XXXXXX");
     ASSERT(mkdtemp(directory) != NULL);
 }
@@ -198,7 +192,7 @@ START_TEST(test_unix_socket_carries_large_transfers)
     struct echo echo = {.reject = false};
     struct mine mine = {.to_write_bytes = LARGE_BYTES, .wanted_bytes = LARGE_BYTES};
     listen_at(&echo, path_of("s", ""));
-    talk(&mine, path_of("s", "unix:"), NULL);
+    talk(&mine, path_of("s", "unix:"));
     ck_assert_uint_eq(mine.heard_bytes, LARGE_BYTES);
     ck_assert(mine.right);
     uv_close((uv_handle_t *)&echo.listener, NULL);
@@ -213,7 +207,7 @@ START_TEST(test_unix_response_before_the_end_of_the_request)
     struct echo echo = {.reject = true};
     struct mine mine = {.to_write_bytes = LARGE_BYTES, .right = true};
     listen_at(&echo, path_of("s", ""));
-    talk(&mine, path_of("s", "unix:"), NULL);
+    talk(&mine, path_of("s", "unix:"));
     ck_assert_uint_eq(mine.heard_bytes, 2);
     ck_assert_uint_gt(mine.to_write_bytes, 0);
     uv_close((uv_handle_t *)&echo.listener, NULL);
@@ -224,7 +218,7 @@ END_TEST
 START_TEST(test_unix_socket_without_a_listener)
 {
     struct mine mine = {.to_write_bytes = 10};
-    talk(&mine, path_of("s", "unix:"), NULL);
+    talk(&mine, path_of("s", "unix:"));
     ck_assert_int_eq(mine.error.code, ERROR_UNAVAILABLE);
     ck_assert_ptr_nonnull(
         strstr(mine.error.message, "no agent is listening at unix:/tmp/shoal-cmd-"));
@@ -232,7 +226,7 @@ START_TEST(test_unix_socket_without_a_listener)
     /* A file that is not a socket. */
     (void)close(open(path_of("f", ""), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
     struct mine file = {.to_write_bytes = 10};
-    talk(&file, path_of("f", "unix:"), NULL);
+    talk(&file, path_of("f", "unix:"));
     ck_assert_int_eq(file.error.code, ERROR_UNAVAILABLE);
     ck_assert_int_eq(unlink(path_of("f", "")), 0);
 }
@@ -247,9 +241,9 @@ static const struct {
      "a123456789a123456789a123456789a123456789a123456789a123456789a123456789a123456789a123456789a12"
      "3456789a123456789",
      "is not a valid socket path"},
-    {"/run/shoal/shoal.sock", "--server must be unix:PATH or HOST[:PORT]"},
-    {"http://host", "--server must be unix:PATH or HOST[:PORT]"},
-    {"host", "requires the cluster key"},
+    {"/run/shoal/shoal.sock", "--server must be unix:PATH"},
+    {"http://host", "--server must be unix:PATH"},
+    {"host", "use --kubeconfig"},
 };
 
 START_TEST(test_bad_addresses)
@@ -260,116 +254,6 @@ START_TEST(test_bad_addresses)
     ck_assert_int_eq(transport_create(&loop, &server, &transport, &error), -1);
     ck_assert_int_eq(error.code, ERROR_INVALID);
     ck_assert_msg(strstr(error.message, bad_addresses[_i].says) != NULL, "%s", error.message);
-}
-END_TEST
-
-/* ---- the sealed tunnel */
-
-static void on_tunnel_data(void *context, struct net_tunnel *tunnel, struct bytes data)
-{
-    struct error error = ERROR_INIT;
-    (void)context;
-    ck_assert_msg(net_tunnel_write(tunnel, data, &error) == 0, "%s", error.message);
-}
-
-static void on_tunnel_closed(void *context, struct net_tunnel *tunnel, const struct error *error)
-{
-    (void)context;
-    (void)tunnel;
-    (void)error;
-}
-
-static void on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
-                      const struct address *from)
-{
-    const struct net_tunnel_callbacks callbacks = {.on_data = on_tunnel_data,
-                                                   .on_closed = on_tunnel_closed};
-    (void)context;
-    (void)from;
-    ck_assert(peer->is_client);
-    net_tunnel_accept(tunnel, &callbacks);
-}
-
-/* Listens on loopback and writes the value for --server to `address`. */
-static struct net *agent_net(const struct seal_cluster *cluster, char address[static 64])
-{
-    struct error error = ERROR_INIT;
-    struct net *net = NULL;
-    struct seal_identity identity;
-    const struct net_callbacks callbacks = {.on_tunnel = on_tunnel};
-    struct net_config config = {.cluster = cluster, .identity = &identity, .generation = 1};
-    seal_random_identity(&identity);
-    ASSERT(address_parse("127.0.0.1", 0, &config.listen, &error) == 0);
-    ck_assert_msg(net_open(&loop, &config, &callbacks, &net, &error) == 0, "%s", error.message);
-    (void)snprintf(address, 64, "127.0.0.1:%u", net_address(net).port);
-    seal_identity_fini(&identity);
-    return net;
-}
-
-static void write_key_file(const char *path, const struct seal_cluster *cluster)
-{
-    ASSERT(net_key_file_write(path, cluster, &ERROR_INIT) == 0);
-}
-
-static void write_token(const char *path, const struct seal_cluster *cluster)
-{
-    char text[SEAL_TOKEN_TEXT_BYTES_MAX];
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    seal_token_format(cluster, (uint64_t)time(NULL) + 600, text);
-    ASSERT(fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text) && close(fd) == 0);
-}
-
-START_TEST(test_tunnel)
-{
-    struct seal_cluster cluster;
-    struct seal_cluster other;
-    char address[64];
-    seal_random_cluster(&cluster);
-    seal_random_cluster(&other);
-    write_key_file(path_of("token", ""), &cluster);
-    struct net *net = agent_net(&cluster, address);
-    struct mine mine = {.to_write_bytes = LARGE_BYTES, .wanted_bytes = LARGE_BYTES};
-    talk(&mine, address, path_of("token", ""));
-    ck_assert_uint_eq(mine.heard_bytes, LARGE_BYTES);
-    ck_assert(mine.right);
-    /* The key of another cluster. */
-    ASSERT(unlink(path_of("token", "")) == 0);
-    write_key_file(path_of("token", ""), &other);
-    struct mine outsider = {.to_write_bytes = 10};
-    talk(&outsider, address, path_of("token", ""));
-    ck_assert_int_ne(outsider.error.code, ERROR_NONE);
-    ck_assert_uint_eq(outsider.heard_bytes, 0);
-    ck_assert_ptr_nonnull(
-        strstr(outsider.error.message, "no response from the agent at 127.0.0.1:"));
-    net_close(net, NULL, NULL);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
-    /* The listener is closed. */
-    struct mine late = {.to_write_bytes = 10};
-    talk(&late, address, path_of("token", ""));
-    ck_assert_ptr_nonnull(strstr(late.error.message, "Connection refused"));
-    ASSERT(unlink(path_of("token", "")) == 0);
-    seal_cluster_fini(&cluster);
-    seal_cluster_fini(&other);
-}
-END_TEST
-
-START_TEST(test_a_tunnel_needs_a_private_key_file)
-{
-    struct error error = ERROR_INIT;
-    struct seal_cluster cluster;
-    struct cli_transport transport;
-    const struct cli_server server = {.address = "127.0.0.1", .token_file = path_of("token", "")};
-    seal_random_cluster(&cluster);
-    write_token(server.token_file, &cluster);
-    ASSERT(chmod(server.token_file, 0644) == 0);
-    ck_assert_int_eq(transport_create(&loop, &server, &transport, &error), -1);
-    ck_assert_int_eq(error.code, ERROR_DENIED);
-    ck_assert_ptr_nonnull(strstr(error.message, "chmod 600"));
-    ASSERT(chmod(server.token_file, 0600) == 0);
-    ck_assert_int_eq(transport_create(&loop, &server, &transport, &error), -1);
-    ck_assert_ptr_nonnull(strstr(error.message, "a join token, which gives no access"));
-    ASSERT(unlink(server.token_file) == 0);
-    seal_cluster_fini(&cluster);
 }
 END_TEST
 
@@ -384,8 +268,6 @@ int main(void)
     tcase_add_test(tcase, test_unix_socket_without_a_listener);
     tcase_add_loop_test(tcase, test_bad_addresses, 0,
                         sizeof(bad_addresses) / sizeof(bad_addresses[0]));
-    tcase_add_test(tcase, test_tunnel);
-    tcase_add_test(tcase, test_a_tunnel_needs_a_private_key_file);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -1,5 +1,5 @@
 /* The client's network interface: a byte stream to an agent's API. The cmd module implements it for
- * the local socket, sealed tunnels and HTTPS; tests implement it in memory. */
+ * the local socket and HTTPS; tests implement it in memory. */
 #ifndef SHOAL_CLI_TRANSPORT_H
 #define SHOAL_CLI_TRANSPORT_H
 
@@ -13,8 +13,7 @@
 
 /* The agent's address as the user or a kubeconfig gave it. */
 struct cli_server {
-    const char *address;    /* "unix:PATH", "HOST[:PORT]", or the first of `urls`. */
-    const char *token_file; /* The cluster token, which "HOST[:PORT]" requires. May be NULL. */
+    const char *address; /* "unix:PATH", or the first of `urls`. */
     /* The remaining members come from a kubeconfig. Each pointer may be NULL. */
     const char *urls[CLI_SERVER_URLS_MAX]; /* Nodes of one cluster, in order of preference. */
     size_t urls_count;

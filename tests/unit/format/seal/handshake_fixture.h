@@ -12,7 +12,6 @@ struct pair {
     enum seal_verdict verdicts[2];
     uint64_t expected_id;
     enum seal_purpose purpose;
-    bool is_client;
     uint8_t key_id;
     uint64_t now_wall_s;
     /* Optionally modifies messages in transit. Message 0 is the hello, 1 the response and 2 the
@@ -66,7 +65,6 @@ static inline bool pair_run(struct pair *pair)
                                               .identity = &pair->identities[0],
                                               .purpose = pair->purpose,
                                               .expected_id = pair->expected_id,
-                                              .is_client = pair->is_client,
                                               .key_id = pair->key_id};
     struct seal_handshake_config responder = {.cluster = &pair->clusters[1],
                                               .identity = &pair->identities[1],

@@ -15,7 +15,6 @@ START_TEST(both_ends_authenticate_each_other)
     for (size_t i = 0; i < sizeof(pieces) / sizeof(pieces[0]); i++) {
         pair_init(&pair);
         pair.piece_bytes = pieces[i];
-        pair.is_client = i == 2;
         pair.purpose = i == 1 ? SEAL_PURPOSE_HTTP : SEAL_PURPOSE_GOSSIP;
         pair.expected_id = i == 3 ? pair.identities[1].id : 0;
         ck_assert(pair_run(&pair));
@@ -27,8 +26,6 @@ START_TEST(both_ends_authenticate_each_other)
         ck_assert_mem_eq(initiator->public_key, pair.identities[0].public_key, 32);
         ck_assert_int_eq(initiator->purpose, pair.purpose);
         ck_assert_int_eq(responder->purpose, pair.purpose);
-        ck_assert_int_eq(initiator->is_client, pair.is_client);
-        ck_assert_int_eq(responder->is_client, false);
     }
 }
 END_TEST
@@ -205,6 +202,23 @@ static void authenticate_hello(uint8_t *hello)
     (void)crypto_generichash_final(&state, hello + 44, 16);
 }
 
+START_TEST(an_older_client_is_rejected)
+{
+    const struct seal_handshake_config responder = {.cluster = &pair.clusters[1],
+                                                    .identity = &pair.identities[1]};
+    uint8_t hello[SEAL_HANDSHAKE_HELLO_BYTES] = {SEAL_HANDSHAKE_VERSION, 1, 1, SEAL_PURPOSE_HTTP,
+                                                 9};
+    uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
+    size_t used_bytes = 0, out_bytes = 0;
+    authenticate_hello(hello);
+    seal_handshake_init_responder(&pair.ends[1], &responder, (const uint8_t[32]){0x10});
+    const struct bytes in = {hello, sizeof(hello)};
+    ck_assert_int_eq(seal_handshake_feed(&pair.ends[1], in, &used_bytes, out, &out_bytes),
+                     SEAL_BAD_FLAGS);
+    ck_assert_uint_eq(pair.ends[1].peer.version, 0);
+}
+END_TEST
+
 START_TEST(only_a_genuine_hello_of_another_version_learns_ours)
 {
     const struct seal_handshake_config responder = {.cluster = &pair.clusters[1],
@@ -320,6 +334,7 @@ int main(void)
     tcase_add_test(cases, a_token_admits_until_it_expires_or_the_key_changes);
     tcase_add_test(cases, an_older_key_of_the_ring_opens_a_stream);
     tcase_add_test(cases, invalid_peers_are_rejected_with_a_reason);
+    tcase_add_test(cases, an_older_client_is_rejected);
     tcase_add_loop_test(cases, only_a_genuine_hello_of_another_version_learns_ours, 0, 4);
     tcase_add_test(cases, a_genuine_hello_with_a_small_order_point);
     tcase_add_test(cases, a_member_cannot_impersonate_another);

@@ -50,7 +50,7 @@ static inline bool rogue_write(struct rogue *rogue, const uint8_t *data, size_t 
 
 /* Generates an identity if `rogue->identity` is zero. */
 static inline void rogue_open(struct rogue *rogue, const struct address *to,
-                              enum seal_purpose purpose, bool is_client)
+                              enum seal_purpose purpose)
 {
     struct seal_handshake handshake;
     uint8_t wire[SEAL_HANDSHAKE_OUT_BYTES_MAX];
@@ -61,10 +61,8 @@ static inline void rogue_open(struct rogue *rogue, const struct address *to,
     rogue->cluster = fixture_cluster(1);
     if (rogue->identity.id == 0)
         seal_random_identity(&rogue->identity);
-    struct seal_handshake_config config = {.cluster = &rogue->cluster,
-                                           .identity = &rogue->identity,
-                                           .purpose = purpose,
-                                           .is_client = is_client};
+    struct seal_handshake_config config = {
+        .cluster = &rogue->cluster, .identity = &rogue->identity, .purpose = purpose};
     seal_handshake_init_initiator(&handshake, &config, (const uint8_t[32]){0x70}, wire);
     ck_assert(rogue_write(rogue, wire, SEAL_HANDSHAKE_HELLO_BYTES));
     ck_assert(rogue_read(rogue, response, sizeof(response)));

@@ -346,42 +346,26 @@ START_TEST(too_many_connections_are_rejected_on_both_sides)
 }
 END_TEST
 
-/* A CLI client has a token but is not a node. It may open tunnels, but its messages do not reach
- * the core. */
-START_TEST(a_client_cannot_send_gossip)
-{
-    struct node client = {.net = NULL};
-    node_open(&bob, 1, NULL);
-    struct seal_cluster cluster = fixture_cluster(1);
-    ck_assert_int_eq(net_open_client(&fixture_loop, &cluster, &client.net, &fixture_error), 0);
-    send_text(&client, bob.identity.id, &bob.address, "I am a node");
-    run_until(stats_of(&bob)->streams_rejected[SEAL_BAD_FLAGS] == 1);
-    ck_assert_uint_eq(bob.messages_count, 0);
-    node_close(&client);
-    node_close(&bob);
-}
-END_TEST
-
 START_TEST(a_member_that_violates_the_protocol_is_disconnected)
 {
     struct rogue rogue = {.fd = -1};
     open_both(NULL);
     const struct net_stats *stats = stats_of(&bob);
 
-    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
+    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_END, 100));
     run_until(bob.messages_count == 1); /* It is accepted as a member. */
     ck_assert(rogue_write(&rogue, (const uint8_t *)"\0\1 noise instead of a frame", 27));
     run_until(stats->streams_rejected[SEAL_FORGED] == 1);
     rogue_sees_the_end(&rogue);
 
-    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
+    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_FIN, 5));
     run_until(stats->streams_rejected[SEAL_BAD_FLAGS] == 1);
     rogue_sees_the_end(&rogue);
 
     /* An endless message is aborted at the limit, and its memory is freed. */
-    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
+    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP);
     size_t sent_bytes = 0;
     while (sent_bytes < 4 * NET_MESSAGE_BYTES_MAX &&
            rogue_chunk(&rogue, SEAL_CHUNK_PART, SEAL_CHUNK_PLAIN_BYTES_MAX))
@@ -390,7 +374,7 @@ START_TEST(a_member_that_violates_the_protocol_is_disconnected)
     rogue_sees_the_end(&rogue);
 
     /* A message that is interrupted by a disconnect is never delivered. */
-    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
+    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_PART, 1000));
     (void)close(rogue.fd);
     run_until(stats_of(&bob)->connections_count == 0);
@@ -418,7 +402,6 @@ int main(void)
     ADD_PRIVILEGED_TEST(cases, a_subnet_is_blocked); /* Some kernels restrict socket filters. */
     tcase_add_test(cases, noise_on_the_stream_port_is_counted_and_closed);
     tcase_add_test(cases, too_many_connections_are_rejected_on_both_sides);
-    tcase_add_test(cases, a_client_cannot_send_gossip);
     tcase_add_test(cases, a_member_that_violates_the_protocol_is_disconnected);
     return fixture_run(cases, "node/transport/message");
 }

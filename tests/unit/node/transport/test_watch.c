@@ -73,9 +73,9 @@ START_TEST(each_peer_has_one_watch)
     node_open(&bob, 1, NULL);
     seal_random_identity(&first.identity);
     second.identity = first.identity;
-    rogue_open(&first, &bob.address, SEAL_PURPOSE_WATCH, false);
+    rogue_open(&first, &bob.address, SEAL_PURPOSE_WATCH);
     run_until(stats_of(&bob)->streams_accepted == 1);
-    rogue_open(&second, &bob.address, SEAL_PURPOSE_WATCH, false);
+    rogue_open(&second, &bob.address, SEAL_PURPOSE_WATCH);
     rogue_sees_the_end(&first);
     ck_assert_uint_eq(stats_of(&bob)->connections_count, 1);
     (void)close(second.fd);
@@ -84,19 +84,15 @@ START_TEST(each_peer_has_one_watch)
 }
 END_TEST
 
-/* Fails without the rejection in the watch's on_chunk(), or the `is_client` check in
- * connection_read.c. */
-START_TEST(data_and_client_watches_are_rejected)
+/* Fails without the rejection in the watch's on_chunk(). */
+START_TEST(data_on_a_watch_is_rejected)
 {
-    struct rogue rogue = {.fd = -1}, client = {.fd = -1};
+    struct rogue rogue = {.fd = -1};
     node_open(&bob, 1, NULL);
-    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_WATCH, false);
+    rogue_open(&rogue, &bob.address, SEAL_PURPOSE_WATCH);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_END, 10));
     rogue_sees_the_end(&rogue);
     ck_assert_uint_eq(stats_of(&bob)->streams_rejected[SEAL_BAD_FLAGS], 1);
-    rogue_open(&client, &bob.address, SEAL_PURPOSE_WATCH, true);
-    rogue_sees_the_end(&client);
-    ck_assert_uint_eq(stats_of(&bob)->streams_rejected[SEAL_BAD_FLAGS], 2);
     ck_assert_uint_eq(bob.messages_count, 0);
     node_close(&bob);
 }
@@ -153,7 +149,7 @@ int main(void)
     tcase_add_test(cases, a_lost_watch_is_reported_once_and_immediately);
     tcase_add_test(cases, replacing_a_watch_reports_no_loss);
     tcase_add_test(cases, each_peer_has_one_watch);
-    tcase_add_test(cases, data_and_client_watches_are_rejected);
+    tcase_add_test(cases, data_on_a_watch_is_rejected);
     tcase_add_test(cases, key_removal_closes_it_from_the_loop_and_a_ban_silently);
     tcase_add_test(cases, no_watch_is_kept_at_the_connection_limit);
     return fixture_run(cases, "node/transport/watch");

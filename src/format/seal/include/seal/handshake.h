@@ -33,7 +33,6 @@ struct seal_peer {
     uint8_t public_key[SEAL_PUBLIC_KEY_BYTES];
     uint8_t key_id;  /* The cluster key that the peer used, or that its token was derived from. */
     bool by_token;   /* The peer has a join token instead of the key. */
-    bool is_client;  /* The peer is a CLI command with a temporary key, not a node. */
     uint8_t version; /* That of its hello, once the hello is authenticated. Otherwise 0. */
     enum seal_purpose purpose;
     uint64_t token_expires_wall_s; /* 0 unless `by_token` is set. */
@@ -73,7 +72,6 @@ struct seal_handshake_config {
     const struct seal_identity *identity;
     enum seal_purpose purpose; /* Initiator only. */
     uint64_t expected_id;      /* Initiator only; 0 accepts any peer. */
-    bool is_client;            /* Initiator only. */
     uint8_t key_id;            /* Initiator only; 0 selects the primary key. */
     uint64_t now_wall_s;       /* Responder only; used to reject expired tokens. */
 };

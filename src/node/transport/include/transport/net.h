@@ -119,11 +119,6 @@ struct net_stats {
 /* Binds the UDP and TCP sockets. Fails with ERROR_EXISTS if the address is in use. */
 int net_open(uv_loop_t *loop, const struct net_config *config,
              const struct net_callbacks *callbacks, struct net **ret_net, struct error *error);
-/* Opens a transport for a CLI command that has only a token (`cluster` is from `seal_token_parse`).
- * It does not listen and uses an ephemeral identity. Only `net_tunnel_open` and `net_close`
- * apply. */
-int net_open_client(uv_loop_t *loop, const struct seal_cluster *cluster, struct net **ret_net,
-                    struct error *error);
 /* Opens a transport for a joining node that has only a token. It does not listen. Only
  * `net_send_stream_message`, `net_close`, `on_stream_message` and `on_stream_failed` apply. */
 int net_open_joiner(uv_loop_t *loop, const struct seal_cluster *cluster,
