@@ -2,6 +2,7 @@
  * stored status and announces them like its devices, so for a moment after a write, the computed
  * capacity is out of date. A removed resource is therefore stored as null, which hides it. */
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/status_register.h"
 #include "status.h"
@@ -15,7 +16,7 @@ bool capacity_check(struct api_request *request, const struct resource_path *pat
     JSON_OBJECT_FOREACH (name, quantity, json_object_get(status, "capacity")) {
         if (!model_is_extended_resource(name))
             continue;
-        if (!model_extended_resource_count(quantity, &(uint32_t){0})) {
+        if (!model_extended_resource_count(json_text(quantity), &(uint32_t){0})) {
             respond_failure(request, 422, "Invalid", NULL,
                             "status.capacity[%s]: must be an integer below 2^32", name);
             return false;

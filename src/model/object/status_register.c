@@ -58,11 +58,10 @@ bool model_is_extended_resource(const char *name)
     return strchr(name, '/') != NULL && model_format_fits(MODEL_FORMAT_RESOURCE, name);
 }
 
-bool model_extended_resource_count(const json_t *quantity, uint32_t *ret_count)
+bool model_extended_resource_count(const char *quantity, uint32_t *ret_count)
 {
     uint64_t count = 0;
-    if (model_quantity_parse_count(json_text(quantity), &count) != MODEL_QUANTITY_OK ||
-        count > UINT32_MAX)
+    if (model_quantity_parse_count(quantity, &count) != MODEL_QUANTITY_OK || count > UINT32_MAX)
         return false;
     *ret_count = (uint32_t)count;
     return true;

@@ -6,16 +6,16 @@
 #include <stdio.h>
 
 #include "core_internal.h"
-#include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 
 static void warn_of_own_ban(struct core *core)
 {
-    char key[sizeof(CORE_BAN_PREFIX) + 16], reason[512];
+    char key[sizeof(CORE_BAN_PREFIX) + 16];
     (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, core->node);
     const struct store_object *ban = store_object(core->store, key);
-    if (ban != NULL && ban_is_notice(ban) &&
-        slice_text(slice_member(ban->body, "reason"), reason, sizeof(reason)))
-        effects_warn(core->effects, "this node is stopping its pods: %s", reason);
+    const char *reason = KUBE_OF(ban, ban)->reason;
+    if (ban != NULL && ban_is_notice(ban) && reason[0] != '\0')
+        effects_warn(core->effects, "this node is stopping its pods: %.511s", reason);
     else
         effects_warn(core->effects,
                      "this node has been banned from the cluster and is stopping its "

@@ -2,9 +2,8 @@
  * Node. The node admits pods by them and announces them in its member record. */
 
 #include "base/bytes.h"
-#include "base/json_foreach.h"
 #include "core_internal.h"
-#include "model/encoding/json_slice.h"
+#include "model/kube/kubernetes.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
 
@@ -16,28 +15,26 @@ void resources_note_devices(struct core *core, const struct wire_resources *capa
     wire_resources_encode(capacity, &core->devices);
 }
 
-/* Returns the capacity that clients have written, as a new reference, or NULL. */
-static json_t *written_capacity(const struct core *core)
+/* Returns the capacity that clients have written. */
+static struct model_pairs written_capacity(const struct core *core)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *status =
         core->config.safe_mode ? NULL : store_object(core->store, own_status_key(core, key));
-    return status != NULL
-               ? slice_parse(slice_member(slice_from_member(status->body, "status"), "capacity"))
-               : NULL;
+    return KUBE_OF(node, status)->status->capacity;
 }
 
 /* Lists the devices, followed by the written resources that have other names. */
-static size_t combine(const struct wire_resources *devices, json_t *written,
+static size_t combine(const struct wire_resources *devices, struct model_pairs written,
                       struct wire_device_count ret_all[static PLACE_DEVICES_MAX])
 {
     size_t count = 0;
     for (; count < devices->devices_count; count++)
         ret_all[count] = devices->devices[count];
-    JSON_OBJECT_FOREACH (name, quantity, written) {
-        struct wire_device_count resource = {.name = bytes_of_string(name)};
-        bool usable = count < PLACE_DEVICES_MAX && model_is_extended_resource(name) &&
-                      model_extended_resource_count(quantity, &resource.count);
+    KUBE_FOREACH (entry, written) {
+        struct wire_device_count resource = {.name = bytes_of_string(entry.key)};
+        bool usable = count < PLACE_DEVICES_MAX && model_is_extended_resource(entry.key) &&
+                      model_extended_resource_count(entry.value, &resource.count);
         for (size_t i = 0; i < devices->devices_count && usable; i++)
             usable = !bytes_equal(devices->devices[i].name, resource.name);
         if (usable)
@@ -61,7 +58,6 @@ void resources_publish(struct core *core)
     struct wire_arena arena;
     struct wire_resources devices;
     struct wire_device_count all[PLACE_DEVICES_MAX];
-    json_auto_t *written = written_capacity(core);
     core->resources_due = false;
     wire_arena_init(&arena, ARENA_BYTES_MAX);
     if (core->leave.step <= LEAVE_HANDOVER && member_find(core->members, core->node, &self) &&
@@ -69,7 +65,7 @@ void resources_publish(struct core *core)
                               &devices) == WIRE_OK) {
         struct wire_member record = *self.record;
         record.capacity.devices = all;
-        record.capacity.devices_count = combine(&devices, written, all);
+        record.capacity.devices_count = combine(&devices, written_capacity(core), all);
         if (!has_same_devices(&record.capacity, &self.record->capacity)) {
             control_set_devices(core->control, &record.capacity);
             swim_update_self(core, &record);

@@ -39,6 +39,6 @@ bool model_status_subject(struct bytes body, char ret_key[static MODEL_KEY_TEXT_
 /* Returns true for a resource name such as "example.com/dongle". */
 bool model_is_extended_resource(const char *name);
 /* Parses the capacity of an extended resource. Returns false unless it is a 32-bit count. */
-bool model_extended_resource_count(const json_t *quantity, uint32_t *ret_count);
+bool model_extended_resource_count(const char *quantity, uint32_t *ret_count);
 
 #endif
