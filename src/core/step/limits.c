@@ -19,34 +19,22 @@ void core_measure_limits(const struct core *core, struct limits *limits)
     limits->of[LIMIT_QUARANTINES] = (struct limit_usage){core->quarantines.count, QUARANTINES_MAX};
 }
 
-struct quota_survey {
-    const struct core *core;
-    struct model_key last;
-    uint64_t largest_bytes;
-};
-
-static bool measure_quota(void *context, const struct store_object *quota)
-{
-    struct quota_survey *survey = context;
-    const struct core *core = survey->core;
-    struct model_key key;
-    if (!model_key_parse(quota->key, &key) ||
-        strcmp(key.namespace_name, survey->last.namespace_name) == 0)
-        return true;
-    survey->last = key;
-    survey->largest_bytes =
-        max_u64(survey->largest_bytes,
-                control_quota_cost_bytes(core->control, core->store, key.namespace_name));
-    return true;
-}
-
 void core_measure_workload_limits(const struct core *core, struct limits *limits)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct quota_survey survey = {.core = core};
-    store_each_object(core->store, model_key_prefix(&model_kind_resourcequota, NULL, prefix),
-                      measure_quota, &survey);
+    struct model_key last = {0};
+    uint64_t largest_bytes = 0;
+    STORE_OBJECTS_FOREACH (quota, core->store,
+                           model_key_prefix(&model_kind_resourcequota, NULL, prefix)) {
+        struct model_key key;
+        if (!model_key_parse(quota->key, &key) ||
+            strcmp(key.namespace_name, last.namespace_name) == 0)
+            continue;
+        last = key;
+        largest_bytes = max_u64(largest_bytes, control_quota_cost_bytes(core->control, core->store,
+                                                                        key.namespace_name));
+    }
     control_measure_limits(core->control, limits);
     limits->of[LIMIT_NAMESPACE_QUOTA_BYTES] =
-        (struct limit_usage){survey.largest_bytes, MODEL_QUOTA_COST_BYTES_MAX};
+        (struct limit_usage){largest_bytes, MODEL_QUOTA_COST_BYTES_MAX};
 }

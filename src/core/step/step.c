@@ -235,12 +235,6 @@ static void note_pressure(struct core *core, struct bytes reason)
 
 /* ---- The step */
 
-static bool mark_restored(void *context, const struct store_object *object)
-{
-    records_mark_object(context, object->key);
-    return true;
-}
-
 /* Starts the core. No object body may be read until the quarantined objects are known. */
 static void start(struct core *core)
 {
@@ -252,7 +246,8 @@ static void start(struct core *core)
     clocks_start(core);
     strong_start(core);
     quarantine_apply(core);
-    store_each_object(core->store, "", mark_restored, core);
+    STORE_OBJECTS_FOREACH (object, core->store, "")
+        records_mark_object(core, object->key);
     bans_load(core);
     bans_settle(core);
     sole_voter_start(core);

@@ -8,10 +8,6 @@
 #include "base/hash.h"
 #include "core_internal.h"
 
-struct election {
-    uint64_t node, score;
-};
-
 static bool can_send(const struct core_member *member)
 {
     for (size_t i = 0; i < member->problems_count; i++)
@@ -21,20 +17,17 @@ static bool can_send(const struct core_member *member)
            !member->banned && !bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
 }
 
-static bool consider(void *context, const struct core_member *member)
-{
-    struct election *best = context;
-    uint64_t score = hash64(ALERTS_PREFIX, strlen(ALERTS_PREFIX), member->node);
-    if (can_send(member) && (best->node == 0 || score > best->score))
-        *best = (struct election){member->node, score};
-    return true;
-}
-
 uint64_t core_alerts_sender(const struct core *core)
 {
-    struct election best = {.node = 0};
-    core_each_member(core, consider, &best);
-    return best.node;
+    uint64_t best_node = 0, best_score = 0;
+    CORE_MEMBERS_FOREACH (member, core) {
+        uint64_t score = hash64(ALERTS_PREFIX, strlen(ALERTS_PREFIX), member->node);
+        if (can_send(member) && (best_node == 0 || score > best_score)) {
+            best_node = member->node;
+            best_score = score;
+        }
+    }
+    return best_node;
 }
 
 void core_alerts_status(const struct core *core, const char *key, struct alerts_status *ret_status)

@@ -15,26 +15,26 @@
 
 bool core_backup_plan(const struct core *core, struct model_backup_plan *ret_plan)
 {
-    struct store_object object;
     struct error ignored = ERROR_INIT;
-    if (!core_object(core, MODEL_BACKUP_SETTINGS_KEY, &object))
+    const struct store_object *object = core_get(core, MODEL_BACKUP_SETTINGS_KEY);
+    if (object == NULL)
         return false;
-    json_auto_t *settings = model_body_parse(object.body);
+    json_auto_t *settings = model_body_parse(object->body);
     int result = model_backup_plan_decode(settings, ret_plan, &ignored);
     if (result < 0)
         return false;
-    ret_plan->version = object.version.hlc;
+    ret_plan->version = object->version.hlc;
     for (enum model_backup_task task = 0; task < MODEL_BACKUP_TASKS_COUNT; task++)
-        if (core_object(core, model_backup_request_key(task), &object))
-            ret_plan->requests[task] = object.version.hlc;
+        if ((object = core_get(core, model_backup_request_key(task))) != NULL)
+            ret_plan->requests[task] = object->version.hlc;
     return true;
 }
 
 static void read_record(const struct core *core, struct core_backup *backup)
 {
-    struct store_object object;
-    if (core_object(core, backup->key, &object))
-        model_backup_record_decode(object.body, &backup->record);
+    const struct store_object *object = core_get(core, backup->key);
+    if (object != NULL)
+        model_backup_record_decode(object->body, &backup->record);
 }
 
 void core_backup_of_cluster(const struct core *core, struct core_backup *ret_backup)
@@ -63,18 +63,18 @@ bool core_backup_of_volume(const struct core *core, const struct store_object *p
                            struct core_backup *ret_backup)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
+    const struct store_object *object = NULL;
     struct model_binding binding;
     struct model_volume_policy policy;
     uint8_t uid[16];
-    if (!model_binding_key(pvc->key, pvc->uid, key) || !core_object(core, key, &object) ||
-        !MODEL_BINDING_OF(&object, &binding) || binding.anywhere ||
+    if (!model_binding_key(pvc->key, pvc->uid, key) || (object = core_get(core, key)) == NULL ||
+        !MODEL_BINDING_OF(object, &binding) || binding.anywhere ||
         !string_has_prefix(binding.volume, "pvc-") || !model_uid_parse(binding.volume + 4, uid))
         return false;
     core_volume_policy(core, pvc, &policy);
     *ret_backup = (struct core_backup){.node = binding.node,
                                        .epoch = binding.epoch,
-                                       .bound_wall_ms = object.created_wall_ms,
+                                       .bound_wall_ms = object->created_wall_ms,
                                        .is_excluded = !policy.backs_up};
     ret_backup->subject = subject_of(pvc, ret_backup->key);
     read_record(core, ret_backup);

@@ -307,10 +307,10 @@ struct reallocation {
 
 static bool load_with_address(struct reallocation *reallocation, uint32_t ip)
 {
-    struct store_object stored;
-    if (!core_object(reallocation->core, reallocation->key, &stored))
+    const struct store_object *stored = core_get(reallocation->core, reallocation->key);
+    if (stored == NULL)
         return false;
-    json_auto_t *json = model_body_parse(stored.body);
+    json_auto_t *json = model_body_parse(stored->body);
     model_service_set_floating_ip(json, ip);
     reallocation->object.canonical = model_dump_generated(json, &reallocation->object.size_bytes);
     return true;

@@ -6,15 +6,6 @@
 #include "core_internal.h"
 #include "records/deletion_scope.h"
 
-static bool expel_unless_live(void *context, const struct store_object *object)
-{
-    struct core *core = context;
-    const uint64_t node = node_of_key(object->key, CORE_REMOVAL_PREFIX);
-    if (node != 0 && !member_is_live(core->members, node))
-        member_expel(core->members, core->now, node, MEMBER_CHANGE_REMOVED, &core->member_output);
-    return true;
-}
-
 /* Deletes this node's own removal. Returns false if that has to be retried. */
 static bool rejoin(struct core *core)
 {
@@ -37,7 +28,12 @@ void removals_settle(struct core *core)
 {
     if (core->removals_revision == member_revision(core->members))
         return;
-    store_each_object(core->store, CORE_REMOVAL_PREFIX, expel_unless_live, core);
+    STORE_OBJECTS_FOREACH (object, core->store, CORE_REMOVAL_PREFIX) {
+        const uint64_t node = node_of_key(object->key, CORE_REMOVAL_PREFIX);
+        if (node != 0 && !member_is_live(core->members, node))
+            member_expel(core->members, core->now, node, MEMBER_CHANGE_REMOVED,
+                         &core->member_output);
+    }
     swim_flush(core);
     /* Concurrent removals have different UIDs, and each needs its own deletion. */
     while (core->leave.step != LEAVE_ANNOUNCING && removals_lists(core, core->node))

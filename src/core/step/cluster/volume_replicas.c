@@ -45,9 +45,9 @@ bool core_volume_replication(const struct core *core, const struct store_object 
                              struct model_replication *ret_replication)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    return model_replication_key(claim->key, claim->uid, key) && core_object(core, key, &object) &&
-           MODEL_REPLICATION_OF(&object, ret_replication);
+    const struct store_object *object = NULL;
+    return model_replication_key(claim->key, claim->uid, key) &&
+           (object = core_get(core, key)) != NULL && MODEL_REPLICATION_OF(object, ret_replication);
 }
 
 bool core_volume_has_newer_orphan(struct core *core, const struct store_object *claim,

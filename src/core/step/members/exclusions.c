@@ -59,26 +59,6 @@ static bool notice_is_void(const struct core *core, uint64_t node, const struct 
            subject.record->schema < core->config.self.schema;
 }
 
-static bool collect(void *context, const struct store_object *object)
-{
-    struct core *core = context;
-    struct bans *bans = &core->bans;
-    uint64_t node = core_ban_node(object->key);
-    if (node == 0)
-        return true;
-    if (ban_is_notice(object) && notice_is_void(core, node, object))
-        bans->void_notice = node;
-    if (ban_is_notice(object) && (node != core->node || bans->void_notice == node))
-        return true;
-    if (bans->count == BANS_MAX) {
-        bans->overflowed = true;
-        return false;
-    }
-    MEM_GROW(bans->nodes, bans->count, bans->capacity);
-    bans->nodes[bans->count++] = node;
-    return true;
-}
-
 const char *core_removal_key(uint64_t node, char ret_key[static CORE_REMOVAL_KEY_BYTES])
 {
     (void)snprintf(ret_key, CORE_REMOVAL_KEY_BYTES, CORE_REMOVAL_PREFIX "%016" PRIx64, node);
@@ -95,7 +75,22 @@ void bans_load(struct core *core)
 {
     struct bans before = core->bans;
     core->bans = (struct bans){.is_due = true};
-    store_each_object(core->store, CORE_BAN_PREFIX, collect, core);
+    STORE_OBJECTS_FOREACH (object, core->store, CORE_BAN_PREFIX) {
+        struct bans *bans = &core->bans;
+        uint64_t node = core_ban_node(object->key);
+        if (node == 0)
+            continue;
+        if (ban_is_notice(object) && notice_is_void(core, node, object))
+            bans->void_notice = node;
+        if (ban_is_notice(object) && (node != core->node || bans->void_notice == node))
+            continue;
+        if (bans->count == BANS_MAX) {
+            bans->overflowed = true;
+            break;
+        }
+        MEM_GROW(bans->nodes, bans->count, bans->capacity);
+        bans->nodes[bans->count++] = node;
+    }
     if (core->bans.count > 0)
         qsort(core->bans.nodes, core->bans.count, sizeof(uint64_t), compare_u64_items);
     if (core->bans.overflowed && !before.overflowed)

@@ -111,9 +111,8 @@ struct holder {
     bool gone;
 };
 
-static bool notify_visibility(void *context, const struct wire_assignment *assignment)
+static void notify_visibility(const struct holder *holder, const struct wire_assignment *assignment)
 {
-    const struct holder *holder = context;
     struct core *core = holder->core;
     bool finished = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
                     assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
@@ -127,20 +126,21 @@ static bool notify_visibility(void *context, const struct wire_assignment *assig
     else if (assignment->node_generation <= holder->generation_max && (holder->gone || !finished))
         notify_assignment(core, assignment,
                           holder->gone || hidden ? EFFECT_VANISHED : EFFECT_APPEARED);
-    return true;
 }
 
 void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max)
 {
     struct holder holder = {.core = core, .generation_max = generation_max, .gone = true};
-    store_each_assignment_of_node(core->store, node, notify_visibility, &holder);
+    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core->store, node)
+        notify_visibility(&holder, assignment);
 }
 
 void notify_staleness(struct core *core, uint64_t node, uint64_t lost_generation)
 {
     struct holder holder = {
         .core = core, .generation_max = UINT64_MAX, .lost_generation = lost_generation};
-    store_each_assignment_of_node(core->store, node, notify_visibility, &holder);
+    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core->store, node)
+        notify_visibility(&holder, assignment);
 }
 
 bool is_workload(const struct store_object *object)

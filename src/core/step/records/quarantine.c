@@ -52,23 +52,6 @@ static struct core_quarantine *add(struct quarantines *all, const char *key,
     return item;
 }
 
-static bool add_record(void *context, const struct store_object *record)
-{
-    const char *name = record->key + strlen(CORE_QUARANTINE_PREFIX);
-    struct wire_version version = {.hlc = 0};
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (strlen(name) != 33 || model_node_id_parse(name, 16, &version.hlc) != 16 ||
-        model_node_id_parse(name + 17, 16, &version.node) != 16 ||
-        !model_quarantine_read(record->body, key))
-        return true;
-    struct core_quarantine *item = add(context, key, &version);
-    if (item != NULL) {
-        item->reporter = record->version.node;
-        item->since_wall_ms = record->created_wall_ms;
-    }
-    return true;
-}
-
 static bool is_current(const struct core *core, const struct core_quarantine *item)
 {
     const struct store_object *object = store_raw_object(core->store, item->key);
@@ -84,7 +67,20 @@ static void load(struct core *core, struct quarantines *ret_all)
         if (store_raw_object(core->store, own->record_key) == NULL)
             *add(ret_all, own->key, &own->version) = *own;
     }
-    store_each_raw_object_after(core->store, CORE_QUARANTINE_PREFIX, "", add_record, ret_all);
+    STORE_OBJECTS_FOREACH (record, core->store, CORE_QUARANTINE_PREFIX, .is_raw = true) {
+        const char *name = record->key + strlen(CORE_QUARANTINE_PREFIX);
+        struct wire_version version = {.hlc = 0};
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
+        if (strlen(name) != 33 || model_node_id_parse(name, 16, &version.hlc) != 16 ||
+            model_node_id_parse(name + 17, 16, &version.node) != 16 ||
+            !model_quarantine_read(record->body, key))
+            continue;
+        struct core_quarantine *item = add(ret_all, key, &version);
+        if (item != NULL) {
+            item->reporter = record->version.node;
+            item->since_wall_ms = record->created_wall_ms;
+        }
+    }
 }
 
 static void hide(struct core *core)
@@ -296,26 +292,18 @@ void core_enter_request(const struct core *core, const char *key, wall_ms_t wall
     trail_enter(store_trail(core->store), key, wall_ms << 16, TRAIL_REQUEST);
 }
 
-struct newest {
-    const struct store_object *object;
-    uint64_t hlc;
-};
-
-static bool note_newest(void *context, const struct store_object *object)
-{
-    struct newest *newest = context;
-    if (object->version.hlc > newest->hlc)
-        *newest = (struct newest){.object = object, .hlc = object->version.hlc};
-    return true;
-}
-
 void core_enter_newest(const struct core *core, const char *const *prefixes, wall_ms_t wall_ms)
 {
-    struct newest newest = {.object = NULL};
+    const char *key = "";
+    uint64_t hlc = 0;
     for (; *prefixes != NULL; prefixes++)
-        store_each_object(core->store, *prefixes, note_newest, &newest);
-    bool is_recent = hlc_wall_ms(newest.hlc) + CORE_SUSPECT_AGE_MS_MAX >= wall_ms;
-    store_enter(core->store, newest.object != NULL && is_recent ? newest.object->key : "");
+        STORE_OBJECTS_FOREACH (object, core->store, *prefixes)
+            if (object->version.hlc > hlc) {
+                key = object->key;
+                hlc = object->version.hlc;
+            }
+    bool is_recent = hlc_wall_ms(hlc) + CORE_SUSPECT_AGE_MS_MAX >= wall_ms;
+    store_enter(core->store, is_recent ? key : "");
 }
 
 void core_leave(const struct core *core)

@@ -102,12 +102,6 @@ static int64_t limit_to_system_clocks(const struct core *core, const struct vote
     return base_ms < earliest_ms ? earliest_ms : base_ms > latest_ms ? latest_ms : base_ms;
 }
 
-static bool reschedule(void *context, const struct store_object *object)
-{
-    records_mark_object(context, object->key);
-    return true;
-}
-
 /* Adopts the time given by `base_ms`, or the system clock if the two agree. */
 static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
 {
@@ -126,7 +120,8 @@ static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
     clock->unverified = false;
     core->now.wall_ms = core->now.boot_ms + (uint64_t)clock->base_ms;
     if (llabs(clock->base_ms - before_ms) > RESCHEDULE_MS && core->adoption_done)
-        store_each_object(core->store, "", reschedule, core);
+        STORE_OBJECTS_FOREACH (object, core->store, "")
+            records_mark_object(core, object->key);
 }
 
 /* Chooses the time on which a majority of system clocks agree, or else the most trusted time that
