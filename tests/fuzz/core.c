@@ -199,19 +199,19 @@ static struct bytes text_of(const char *text)
 static void roll_uid(const struct game *game, struct dice *dice, const char *key,
                      uint8_t uid[static 16])
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     uint8_t choice = roll(dice, 4);
     memset(uid, 0x40 + choice, 16);
-    if (choice < 2 && core_object(game->core, key, &object))
-        memcpy(uid, object.uid, 16);
+    if (choice < 2 && (object = core_get(game->core, key)) != NULL)
+        memcpy(uid, object->uid, 16);
 }
 
 static uint64_t roll_hlc(const struct game *game, struct dice *dice)
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     uint8_t choice = roll(dice, 8);
-    if (choice < 4 && core_object(game->core, WEB_KEY, &object))
-        return object.version.hlc;
+    if (choice < 4 && (object = core_get(game->core, WEB_KEY)) != NULL)
+        return object->version.hlc;
     return (START_MS + (uint64_t)choice * 500) << 16;
 }
 

@@ -441,9 +441,13 @@ void node_sync(void)
     services_changed(&node.agent);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     services_each(core_services(node.agent.core), NULL, serve_service, current);
-    core_each_object(node.agent.core, model_key_prefix(&model_kind_ingress, NULL, prefix),
-                     serve_ingress, current);
-    core_each_object(node.agent.core, MODEL_CUSTOM_PREFIX, serve_ingress, current);
+    CORE_OBJECTS_FOREACH (object, node.agent.core,
+                          model_key_prefix(&model_kind_ingress, NULL, prefix))
+        if (!serve_ingress(current, object))
+            break;
+    CORE_OBJECTS_FOREACH (object, node.agent.core, MODEL_CUSTOM_PREFIX)
+        if (!serve_ingress(current, object))
+            break;
     settle_proxy(current);
 }
 

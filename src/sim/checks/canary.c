@@ -32,15 +32,15 @@ static struct seen observe(struct sim *sim)
     struct error error = ERROR_INIT;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct seen seen = {.weight = 0};
-    struct store_object object;
     struct model_ingress ingress;
-    if (!core_object(core, KEY, &object) || model_ingress_decode(object.body, &ingress, &error) < 0)
+    const struct store_object *object = core_get(core, KEY);
+    if (object == NULL || model_ingress_decode(object->body, &ingress, &error) < 0)
         return seen;
     seen.stopped = ingress.canary.stopped[0] != '\0';
     model_ingress_fini(&ingress);
-    const struct model_key key = model_canary_progress_key("default", object.uid);
-    if (core_object(core, model_key_format(&key, text), &object))
-        seen.weight = model_canary_progress_weight(object.body);
+    const struct model_key key = model_canary_progress_key("default", object->uid);
+    if ((object = core_get(core, model_key_format(&key, text))) != NULL)
+        seen.weight = model_canary_progress_weight(object->body);
     return seen;
 }
 
@@ -110,14 +110,16 @@ static void check_failure(struct sim *sim, const uint8_t workload_uid[static 16]
 void check_canary(struct sim *sim)
 {
     struct prng prng;
-    struct store_object workload;
+    const struct store_object *workload = NULL;
     prng_seed(&prng, hash64_pair(sim->options.seed, 24));
     uint32_t number = (uint32_t)prng_below(&prng, sim->workloads_count);
     if (prng_below(&prng, SEEDS_CHECKED) != 0 || !sim_await_quiet(sim, "before a canary"))
         return;
     struct sim_node *node = users_pick(sim);
-    if (node == NULL || !core_object(node->core, sim->workloads[number].key, &workload))
+    if (node == NULL || (workload = core_get(node->core, sim->workloads[number].key)) == NULL)
         return;
+    uint8_t uid[16];
+    memcpy(uid, workload->uid, sizeof(uid));
     write_canary(sim, node, number);
     (void)sim_run_until(sim, sim->now_ms + prng_between(&prng, 1000, PAUSES_MS_MIN));
     if (observe(sim).weight == LAST_WEIGHT && !sim_has_fault(sim, SIM_FAULT_DRIFT))
@@ -128,5 +130,5 @@ void check_canary(struct sim *sim)
     if (seen.stopped || seen.weight != LAST_WEIGHT)
         sim_break(sim, "invariant 24: a canary with healthy pods %s at weight %u",
                   seen.stopped ? "is stopped" : "stays", seen.weight);
-    check_failure(sim, workload.uid);
+    check_failure(sim, uid);
 }

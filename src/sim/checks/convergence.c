@@ -7,46 +7,40 @@
 #include "scenario/apps.h"
 #include "sim_internal.h"
 
-struct holders {
-    struct model_workload spec;
-    uint32_t count, last_ordinal;
-    bool all_ready, all_current, has_shared_slot;
-};
-
-/* Assignments are visited in the order of their slots. A scale-down can leave gaps. */
-static bool note_holder(void *context, const struct wire_assignment *assignment)
-{
-    struct holders *holders = context;
-    holders->has_shared_slot =
-        holders->count++ > 0 && assignment->slot.ordinal == holders->last_ordinal;
-    holders->last_ordinal = assignment->slot.ordinal;
-    holders->all_ready = holders->all_ready && assignment->ready;
-    holders->all_current =
-        holders->all_current && assignment->template_hash == holders->spec.template_hash;
-    return !holders->has_shared_slot;
-}
-
 bool workload_settled(struct core *core, const char *key, char *reason)
 {
-    struct store_object object;
     struct error error = ERROR_INIT;
-    struct holders holders = {.all_ready = true, .all_current = true};
-    if (!core_object(core, key, &object))
+    struct model_workload spec = {0};
+    uint32_t count = 0;
+    uint32_t last_ordinal = 0;
+    bool all_ready = true;
+    bool all_current = true;
+    bool has_shared_slot = false;
+    const struct store_object *object = core_get(core, key);
+    if (object == NULL)
         return true;
-    if (model_workload_decode(object.body, &holders.spec, &error) < 0)
+    if (model_workload_decode(object->body, &spec, &error) < 0)
         return false;
-    core_each_assignment_of(core, object.uid, note_holder, &holders);
-    const uint32_t replicas = holders.spec.replicas;
-    model_workload_fini(&holders.spec);
-    if (holders.has_shared_slot)
+    /* Assignments are visited in the order of their slots. A scale-down can leave gaps. */
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core), .workload_uid = object->uid) {
+        has_shared_slot = count++ > 0 && assignment->slot.ordinal == last_ordinal;
+        last_ordinal = assignment->slot.ordinal;
+        all_ready = all_ready && assignment->ready;
+        all_current = all_current && assignment->template_hash == spec.template_hash;
+        if (has_shared_slot)
+            break;
+    }
+    const uint32_t replicas = spec.replicas;
+    model_workload_fini(&spec);
+    if (has_shared_slot)
         (void)snprintf(reason, SIM_REASON_BYTES, "%s slot %u has several assignments", key,
-                       holders.last_ordinal);
-    else if (holders.count != replicas)
+                       last_ordinal);
+    else if (count != replicas)
         (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u assignments for %u replicas", key,
-                       holders.count, replicas);
-    else if (!holders.all_ready || !holders.all_current)
+                       count, replicas);
+    else if (!all_ready || !all_current)
         (void)snprintf(reason, SIM_REASON_BYTES, "%s has pods that are %s", key,
-                       !holders.all_ready ? "not Ready" : "outdated");
+                       !all_ready ? "not Ready" : "outdated");
     else
         return true;
     return false;
@@ -66,22 +60,21 @@ struct assignment_count {
     char example[128]; /* Describes one unsettled pod. */
 };
 
-static bool count_assignment(void *context, const struct wire_assignment *assignment)
+static void count_assignment(struct assignment_count *count,
+                             const struct wire_assignment *assignment)
 {
-    struct assignment_count *count = context;
     if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return true;
+        return;
     if (count->voters_lost && volumes_has(assignment) &&
         assignment->state == WIRE_ASSIGNMENT_STATE_INTENT)
-        return true;
+        return;
     count->count++;
     if (assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING && count->unsettled++ == 0)
         (void)snprintf(
             count->example, sizeof(count->example), "%.*s on %016llx, %s",
             (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
             (unsigned long long)assignment->node, wire_assignment_state_name(assignment->state));
-    return true;
 }
 
 /* State of a search that matches pods with assignments. */
@@ -92,16 +85,9 @@ struct counterpart {
     char *reason;
 };
 
-static bool find_assignment_of_pod(void *context, const struct wire_assignment *assignment)
+static bool find_assignment_without_pod(struct counterpart *search,
+                                        const struct wire_assignment *assignment)
 {
-    struct counterpart *search = context;
-    search->found = memcmp(assignment->pod_uid, search->pod_uid, sizeof(assignment->pod_uid)) == 0;
-    return !search->found;
-}
-
-static bool find_assignment_without_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct counterpart *search = context;
     bool has_pod = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
                    assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
     for (uint32_t i = 0; i < search->sim->options.nodes && !has_pod; i++)
@@ -124,13 +110,20 @@ static void explain_mismatch(struct sim *sim, struct core *core, char *reason)
         for (; pod != NULL; pod = sim_pods_next(pod)) {
             search.pod_uid = pod->uid;
             search.found = false;
-            core_each_assignment(core, find_assignment_of_pod, &search);
+            STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core)) {
+                search.found =
+                    memcmp(assignment->pod_uid, search.pod_uid, sizeof(assignment->pod_uid)) == 0;
+                if (search.found)
+                    break;
+            }
             if (!search.found)
                 (void)snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no assignment",
                                pod->uid[0], pod->uid[1], i);
         }
     }
-    core_each_assignment(core, find_assignment_without_pod, &search);
+    STORE_ASSIGNMENTS_FOREACH (each, core_store(core))
+        if (!find_assignment_without_pod(&search, each))
+            break;
 }
 
 struct undecided {
@@ -139,9 +132,8 @@ struct undecided {
 
 /* Finds a member that is not known to be alive but is not yet evictable. Its assignments still
  * count, even if it will never return, such as the old ID of a node that lost its disk. */
-static bool find_undecided(void *context, const struct core_member *member)
+static bool find_undecided(struct undecided *undecided, const struct core_member *member)
 {
-    struct undecided *undecided = context;
     if (member->status == CORE_MEMBER_UNKNOWN || member->status == CORE_MEMBER_SUSPECT ||
         (member->status == CORE_MEMBER_DEAD && !member->evictable))
         undecided->node = member->node;
@@ -156,7 +148,9 @@ struct core *sim_any_core(const struct sim *sim, uint32_t but)
         if (i == but || sim->nodes[i].core == NULL)
             continue;
         core = sim->nodes[i].core;
-        core_each_member(core, find_undecided, &undecided);
+        CORE_MEMBERS_FOREACH (member, core)
+            if (!find_undecided(&undecided, member))
+                break;
         if (undecided.node == 0)
             break; /* This node knows which members are dead, unlike a new node. */
     }
@@ -169,7 +163,9 @@ static bool members_decided(const struct sim *sim, char *reason)
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct undecided undecided = {.node = 0};
         if (sim->nodes[i].core != NULL)
-            core_each_member(sim->nodes[i].core, find_undecided, &undecided);
+            CORE_MEMBERS_FOREACH (member, sim->nodes[i].core)
+                if (!find_undecided(&undecided, member))
+                    break;
         if (undecided.node != 0) {
             (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet",
                            i, (unsigned long long)undecided.node);
@@ -220,7 +216,8 @@ bool check_quiet(struct sim *sim, char *reason)
         !statefulset_settled(sim, reason))
         return false;
     struct assignment_count assignments = {.voters_lost = durability_lost_disks(sim)};
-    core_each_assignment(core, count_assignment, &assignments);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core))
+        count_assignment(&assignments, assignment);
     if (assignments.unsettled > 0) {
         (void)snprintf(reason, SIM_REASON_BYTES, "%zu pods are starting or stopping: %s",
                        assignments.unsettled, assignments.example);

@@ -51,10 +51,9 @@ static size_t find(const struct clients *clients, const uint8_t uid[static 16])
 static size_t find_usable(const struct clients *clients, const struct sim_node *node,
                           enum name name)
 {
-    struct store_object object;
-    return core_object(node->core, keys[name], &object) && !model_deletion_of(object.body).marked
-               ? find(clients, object.uid)
-               : NONE;
+    const struct store_object *object = core_get(node->core, keys[name]);
+    return object != NULL && !model_deletion_of(object->body).marked ? find(clients, object->uid)
+                                                                     : NONE;
 }
 
 /* ---- Clients */
@@ -86,7 +85,6 @@ static void put(struct clients *clients, struct sim_node *node, const struct cre
 
 static void create(struct clients *clients, struct sim_node *node, enum name name)
 {
-    struct store_object object;
     struct creation creation = {
         .name = name,
         .namespace_index = name != NAMESPACE ? find_usable(clients, node, NAMESPACE) : NONE,
@@ -95,9 +93,10 @@ static void create(struct clients *clients, struct sim_node *node, enum name nam
     if (name != NAMESPACE && creation.namespace_index == NONE)
         return; /* The API would reject the request. */
     put(clients, node, &creation, prng_below(&clients->prng, 2) * 2);
-    if (!core_object(node->core, keys[name], &object))
+    const struct store_object *object = core_get(node->core, keys[name]);
+    if (object == NULL)
         return;
-    memcpy(creation.uid, object.uid, sizeof(creation.uid));
+    memcpy(creation.uid, object->uid, sizeof(creation.uid));
     clients->creations[clients->count++] = creation;
 }
 
@@ -111,15 +110,15 @@ static bool note_duplicate(void *context, const struct store_object *version, bo
 
 static void act(struct clients *clients, struct sim_node *node)
 {
-    struct store_object object;
     uint64_t choice = prng_below(&clients->prng, NAMES_COUNT + 1);
     enum name name = choice < NAMES_COUNT ? (enum name)choice : NAMESPACE;
-    if (!core_object(node->core, keys[name], &object)) {
+    const struct store_object *object = core_get(node->core, keys[name]);
+    if (object == NULL) {
         create(clients, node, name);
         return;
     }
-    struct creation *creation = &clients->creations[find(clients, object.uid)];
-    if (model_deletion_of(object.body).marked) {
+    struct creation *creation = &clients->creations[find(clients, object->uid)];
+    if (model_deletion_of(object->body).marked) {
         put(clients, node, creation, prng_below(&clients->prng, 2));
     } else if (prng_below(&clients->prng, 2) == 0) {
         put(clients, node, creation, 1);
@@ -181,16 +180,15 @@ static void check(const struct clients *clients, const struct sim_node *node, si
     const struct creation *creation = &clients->creations[index];
     const char *key = keys[creation->name], *problem = NULL;
     struct search search = {.uid = creation->uid};
-    struct store_object object;
-    bool is_current =
-        core_object(node->core, key, &object) && memcmp(object.uid, creation->uid, 16) == 0;
+    const struct store_object *object = core_get(node->core, key);
+    bool is_current = object != NULL && memcmp(object->uid, creation->uid, 16) == 0;
     core_each_version(node->core, key, find_version, &search);
     /* A PVC's volume is deleted only if `core_is_deleted` is true. */
     bool is_lost = creation->discarded ? core_is_deleted(node->core, key, creation->uid)
                                        : !is_current && !search.found;
     if (is_lost && !may_be_deleted(clients, index))
         problem = "is gone, although no client deleted it";
-    if (creation->deleted && is_current && !model_deletion_of(object.body).marked)
+    if (creation->deleted && is_current && !model_deletion_of(object->body).marked)
         problem = "has survived its deletion";
     if (problem != NULL)
         sim_break(clients->sim, "invariant 50: %s with UID %02x%02x %s", key, creation->uid[0],

@@ -41,9 +41,8 @@ static void apply_in_partition(struct sim *sim, struct prng *prng)
 
 static bool is_current(const struct sim_node *node, const struct sim_volume *volume)
 {
-    struct store_object pvc;
-    return core_object(node->core, volume->pvc_key, &pvc) &&
-           memcmp(pvc.uid, volume->pvc_uid, sizeof(pvc.uid)) == 0;
+    const struct store_object *pvc = core_get(node->core, volume->pvc_key);
+    return pvc != NULL && memcmp(pvc->uid, volume->pvc_uid, sizeof(pvc->uid)) == 0;
 }
 
 /* Checks invariant 40. Entries of `sim->volumes` from index `first` on belong to PVCs that were

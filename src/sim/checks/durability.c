@@ -121,10 +121,10 @@ void durability_acknowledged(struct sim *sim, uint32_t workload, const struct wi
 void durability_check(struct sim *sim, const struct sim_node *node, uint32_t workload)
 {
     const struct sim_acked_write *acked = &sim->durability->of[workload];
-    struct store_object object;
+    const struct store_object *object = NULL;
     bool kept = acked->version.hlc == 0 ||
-                (core_object(node->core, sim->workloads[workload].key, &object) &&
-                 object.version.hlc >= acked->version.hlc);
+                ((object = core_get(node->core, sim->workloads[workload].key)) != NULL &&
+                 object->version.hlc >= acked->version.hlc);
     for (size_t i = 0; i < acked->deletions_count; i++)
         kept = kept || acked->deletions[i].hlc >= acked->version.hlc ||
                memcmp(acked->deletions[i].uid, acked->uid, sizeof(acked->uid)) == 0;

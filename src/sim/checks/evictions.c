@@ -107,7 +107,7 @@ static bool await_replicas(struct eviction_race *eviction)
 static bool create_workload(struct eviction_race *eviction)
 {
     struct race *race = &eviction->race;
-    struct store_object object;
+    const struct store_object *object = NULL;
     char workload[320], budget[256];
     const unsigned unavailable_max = (unsigned)prng_between(&race->prng, 1, 2);
     const bool has_minimum = prng_below(&race->prng, 2) == 0;
@@ -124,9 +124,9 @@ static bool create_workload(struct eviction_race *eviction)
                    has_minimum ? eviction->available_min : unavailable_max);
     if (!race_apply(race, BUDGET_WORKLOAD, workload) ||
         !race_apply(race, "poddisruptionbudgets.policy/" BUDGET_NAMESPACE "/e", budget) ||
-        !core_object(race->sim->nodes[0].core, BUDGET_WORKLOAD, &object))
+        (object = core_get(race->sim->nodes[0].core, BUDGET_WORKLOAD)) == NULL)
         return false;
-    memcpy(eviction->workload_uid, object.uid, sizeof(object.uid));
+    memcpy(eviction->workload_uid, object->uid, sizeof(object->uid));
     return true;
 }
 

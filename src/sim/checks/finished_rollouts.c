@@ -34,21 +34,6 @@ static struct sim_finished *find_finished(struct sim_node *node, const uint8_t u
     return RB_FIND(sim_finished_rollouts, &node->finished, &probe);
 }
 
-static bool sample_pod(void *context, const struct wire_assignment *pod)
-{
-    struct rollout_sample *sample = context;
-    if (sample->only_node != 0 && pod->node != sample->only_node)
-        return true;
-    sample->is_uniform = pod->ready && pod->state == WIRE_ASSIGNMENT_STATE_RUNNING &&
-                         (sample->count == 0 || (pod->template_hash == sample->template_hash &&
-                                                 pod->slot.ordinal != sample->last_ordinal));
-    sample->count++;
-    sample->last_ordinal = pod->slot.ordinal;
-    sample->template_hash = pod->template_hash;
-    sample->generation = min_u64(sample->generation, pod->object_generation);
-    return sample->is_uniform;
-}
-
 static bool is_rolled_out(const struct store_object *object, const struct rollout_sample *sample)
 {
     struct model_workload spec;
@@ -65,9 +50,8 @@ static bool is_rolled_out(const struct store_object *object, const struct rollou
     return is_done;
 }
 
-static bool sample_workload(void *context, const struct store_object *object)
+static void sample_workload(struct sim_node *node, const struct store_object *object)
 {
-    struct sim_node *node = context;
     struct sim_finished *finished = find_finished(node, object->uid);
     const struct model_kind_info *kind = model_key_kind(object->key);
     struct rollout_sample sample = {.only_node =
@@ -78,7 +62,19 @@ static bool sample_workload(void *context, const struct store_object *object)
         memcpy(finished->uid, object->uid, sizeof(finished->uid));
         RB_INSERT(sim_finished_rollouts, &node->finished, finished);
     }
-    core_each_assignment_of(node->core, object->uid, sample_pod, &sample);
+    STORE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), .workload_uid = object->uid) {
+        if (sample.only_node != 0 && pod->node != sample.only_node)
+            continue;
+        sample.is_uniform = pod->ready && pod->state == WIRE_ASSIGNMENT_STATE_RUNNING &&
+                            (sample.count == 0 || (pod->template_hash == sample.template_hash &&
+                                                   pod->slot.ordinal != sample.last_ordinal));
+        sample.count++;
+        sample.last_ordinal = pod->slot.ordinal;
+        sample.template_hash = pod->template_hash;
+        sample.generation = min_u64(sample.generation, pod->object_generation);
+        if (!sample.is_uniform)
+            break;
+    }
     const bool is_new =
         sample.template_hash != finished->template_hash && is_rolled_out(object, &sample);
     if (is_new && finished->sampled_hash == sample.template_hash) {
@@ -86,7 +82,6 @@ static bool sample_workload(void *context, const struct store_object *object)
         finished->generation = sample.generation;
     }
     finished->sampled_hash = is_new ? sample.template_hash : 0;
-    return true;
 }
 
 void finished_rollouts_sample(const struct sim *sim, struct sim_node *node)
@@ -95,9 +90,12 @@ void finished_rollouts_sample(const struct sim *sim, struct sim_node *node)
         !core_synced(node->core))
         return;
     node->sampled_ms = sim->now_ms;
-    core_each_object(node->core, "deployments.apps/", sample_workload, node);
-    core_each_object(node->core, "statefulsets.apps/", sample_workload, node);
-    core_each_object(node->core, "daemonsets.apps/", sample_workload, node);
+    CORE_OBJECTS_FOREACH (object, node->core, "deployments.apps/")
+        sample_workload(node, object);
+    CORE_OBJECTS_FOREACH (object, node->core, "statefulsets.apps/")
+        sample_workload(node, object);
+    CORE_OBJECTS_FOREACH (object, node->core, "daemonsets.apps/")
+        sample_workload(node, object);
 }
 
 void finished_rollouts_check(struct sim *sim, struct sim_node *node,

@@ -26,31 +26,22 @@
 
 /* ---- In every run */
 
-struct rival_search {
-    const struct sim_node *node;
-    const uint8_t *uid;
-    bool found;
-};
-
-static bool find_rival(void *context, const struct wire_assignment *assignment)
-{
-    struct rival_search *search = context;
-    search->found = assignment->node != search->node->node_id &&
-                    memcmp(assignment->pod_uid, search->uid, 16) == 0 &&
-                    assignment->separate_uid.size_bytes == 0 &&
-                    assignment->state != WIRE_ASSIGNMENT_STATE_INTENT &&
-                    assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING;
-    return !search->found;
-}
-
 /* Returns true if the node knows that another one runs a pod with this UID. */
 static bool knows_rival(const struct sim_node *node, const struct wire_slot *slot,
                         const uint8_t uid[static 16])
 {
-    struct rival_search search = {.node = node, .uid = uid};
+    bool found = false;
     if (node->core != NULL)
-        core_each_assignment_of_slot(node->core, slot, find_rival, &search);
-    return search.found;
+        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(node->core), .slot = slot) {
+            found = assignment->node != node->node_id &&
+                    memcmp(assignment->pod_uid, uid, 16) == 0 &&
+                    assignment->separate_uid.size_bytes == 0 &&
+                    assignment->state != WIRE_ASSIGNMENT_STATE_INTENT &&
+                    assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING;
+            if (found)
+                break;
+        }
+    return found;
 }
 
 void identity_pod_started(struct sim *sim, const struct sim_node *node,

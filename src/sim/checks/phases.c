@@ -77,14 +77,13 @@ static void schedule_tick(struct sim *sim)
 static void tend_moving_pod(struct sim *sim, struct sim_node *node)
 {
     static const char key[] = "pods/default/moving";
-    struct store_object object;
     const uint32_t tick = ++sim->phases->ticks_count;
     if (tick == WRITE_TICK)
         request_write(sim, node, CORE_APPLY, key,
                       "{apiVersion: v1, kind: Pod, metadata: {name: moving}, spec: {containers: "
                       "[{name: c, image: 'i:0'}]}}");
     else if (sim->quiet && tick % WRITE_TICK == 0 && node->core != NULL &&
-             core_object(node->core, key, &object))
+             core_get(node->core, key) != NULL)
         request_delete(sim, node, key);
 }
 

@@ -40,15 +40,15 @@ static void apply(struct sim *sim, const char *key, uint32_t replicas, const cha
 /* Counts the workload's Ready pods on all nodes. */
 static uint32_t count_ready(struct sim *sim, const char *key)
 {
-    struct store_object object;
     uint32_t count = 0;
-    if (!core_object(sim_any_core(sim, UINT32_MAX), key, &object))
+    const struct store_object *object = core_get(sim_any_core(sim, UINT32_MAX), key);
+    if (object == NULL)
         return 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
              pod = sim_pods_next(pod))
             count += pod->ready && !pod->stopping &&
-                     memcmp(pod->slot.workload_uid, object.uid, sizeof(object.uid)) == 0;
+                     memcmp(pod->slot.workload_uid, object->uid, sizeof(object->uid)) == 0;
     return count;
 }
 

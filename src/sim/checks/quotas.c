@@ -76,19 +76,13 @@ static void observe_coordinator(struct race *race)
         quota->coordinator_changed = true;
 }
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(unsigned *)context;
-    return true;
-}
-
 static unsigned count_used(const struct sim *sim)
 {
     unsigned count = 0;
-    core_each_object(sim->nodes[0].core, "pods/" QUOTA_NAMESPACE "/", count_object, &count);
-    core_each_object(sim->nodes[0].core, "deployments.apps/" QUOTA_NAMESPACE "/", count_object,
-                     &count);
+    CORE_OBJECTS_FOREACH (object, sim->nodes[0].core, "pods/" QUOTA_NAMESPACE "/")
+        ++count;
+    CORE_OBJECTS_FOREACH (object, sim->nodes[0].core, "deployments.apps/" QUOTA_NAMESPACE "/")
+        ++count;
     return count;
 }
 

@@ -124,25 +124,17 @@ bool race_round(struct race *race)
     return sim_await_quiet(sim, "after clients raced");
 }
 
-struct doubt_search {
-    struct sim *sim;
-    bool found;
-};
-
-static bool find_doubt(void *context, const struct core_member *member)
-{
-    struct doubt_search *search = context;
-    search->found = member->status != CORE_MEMBER_ALIVE &&
-                    sim_node_of(search->sim, member)->node_id == member->node;
-    return !search->found;
-}
-
 bool race_nodes_agree(const struct race *race)
 {
-    struct doubt_search search = {.sim = race->sim, .found = race->failed != NULL};
-    for (uint32_t i = 0; i < race->sim->options.nodes && !search.found; i++)
-        core_each_member(race->sim->nodes[i].core, find_doubt, &search);
-    return !search.found;
+    bool found = race->failed != NULL;
+    for (uint32_t i = 0; i < race->sim->options.nodes && !found; i++)
+        CORE_MEMBERS_FOREACH (member, race->sim->nodes[i].core) {
+            found = member->status != CORE_MEMBER_ALIVE &&
+                    sim_node_of(race->sim, member)->node_id == member->node;
+            if (found)
+                break;
+        }
+    return !found;
 }
 
 bool race_apply(struct race *race, const char *key, const char *manifest)

@@ -38,15 +38,15 @@ void check_forget(struct sim_node *node)
  * another UID. */
 void check_object(struct sim *sim, struct sim_node *node, const char *key)
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
         struct sim_workload *workload = &sim->workloads[i];
         if (strcmp(workload->key, key) != 0)
             continue;
-        bool there = core_object(node->core, key, &object);
+        bool there = (object = core_get(node->core, key)) != NULL;
         struct sim_uid probe;
         memcpy(probe.uid, node->shown[i], sizeof(probe.uid));
-        bool same = there && memcmp(object.uid, probe.uid, sizeof(probe.uid)) == 0;
+        bool same = there && memcmp(object->uid, probe.uid, sizeof(probe.uid)) == 0;
         if (!same && node->is_shown[i] && !there && durability_is_deleting(sim, i, probe.uid) &&
             RB_FIND(sim_uids, &node->deleted, &probe) == NULL) {
             struct sim_uid *gone = MEM_NEW(struct sim_uid);
@@ -57,52 +57,34 @@ void check_object(struct sim *sim, struct sim_node *node, const char *key)
         node->is_shown[i] = there;
         if (!there)
             continue;
-        memcpy(node->shown[i], object.uid, sizeof(object.uid));
-        memcpy(probe.uid, object.uid, sizeof(probe.uid));
+        memcpy(node->shown[i], object->uid, sizeof(object->uid));
+        memcpy(probe.uid, object->uid, sizeof(probe.uid));
         if (RB_FIND(sim_uids, &node->deleted, &probe) != NULL)
             sim_break(sim, "invariant 7: m%u sees a deleted %s again", node->index, key);
     }
 }
 
-struct newer {
-    const struct sim *sim;
-    bool lost;
-};
-
-static bool find_lost_fields(void *context, const struct core_member *member)
-{
-    struct newer *newer = context;
-    for (uint32_t i = 0; i < newer->sim->options.nodes; i++)
-        if (newer->sim->nodes[i].node_id == member->node && newer->sim->nodes[i].newer)
-            newer->lost = newer->lost || member->record->unknown.size_bytes == 0;
-    return true;
-}
-
 /* Checks that older nodes preserve unknown fields. */
 static void check_unknown_fields(struct sim *sim, const struct sim_node *node)
 {
-    struct newer newer = {.sim = sim};
+    bool lost = false;
     if (sim_has_fault(sim, SIM_FAULT_VERSIONS))
-        core_each_member(node->core, find_lost_fields, &newer);
-    if (newer.lost)
+        CORE_MEMBERS_FOREACH (member, node->core) {
+            for (uint32_t i = 0; i < sim->options.nodes; i++)
+                if (sim->nodes[i].node_id == member->node && sim->nodes[i].newer)
+                    lost = lost || member->record->unknown.size_bytes == 0;
+        }
+    if (lost)
         sim_break(sim, "m%u lost the unknown fields of a newer node", node->index);
 }
 
-struct object_comparison {
-    struct sim *sim;
-    uint32_t node;
-    const struct core *other;
-};
-
-static bool compare_object(void *context, const struct store_object *object)
+static void compare_object(struct sim *sim, uint32_t node, const struct core *core,
+                           const struct store_object *object)
 {
-    const struct object_comparison *comparison = context;
-    struct store_object other;
-    if (!core_object(comparison->other, object->key, &other) ||
-        !bytes_equal(object->body, other.body) || object->version.hlc != other.version.hlc)
-        sim_break(comparison->sim, "invariant 4: m%u disagrees about %s with equal digests",
-                  comparison->node, object->key);
-    return true;
+    const struct store_object *other = core_get(core, object->key);
+    if (other == NULL || !bytes_equal(object->body, other->body) ||
+        object->version.hlc != other->version.hlc)
+        sim_break(sim, "invariant 4: m%u disagrees about %s with equal digests", node, object->key);
 }
 
 /* Checks invariants 4, 5 and 7 on one node. */
@@ -110,18 +92,18 @@ static void check_node(struct sim *sim, struct sim_node *node, struct core *refe
 {
     core_validate(node->core);
     check_unknown_fields(sim, node);
-    core_each_object(node->core, "", compare_object,
-                     &(struct object_comparison){sim, node->index, reference});
-    core_each_object(reference, "", compare_object,
-                     &(struct object_comparison){sim, node->index, node->core});
+    CORE_OBJECTS_FOREACH (each, node->core, "")
+        compare_object(sim, node->index, reference, each);
+    CORE_OBJECTS_FOREACH (each, reference, "")
+        compare_object(sim, node->index, node->core, each);
     for (uint32_t i = 0; i < sim->workloads_count; i++) {
         const struct sim_workload *workload = &sim->workloads[i];
-        struct store_object object;
-        bool there = core_object(node->core, workload->key, &object);
+        const struct store_object *object = core_get(node->core, workload->key);
+        bool there = object != NULL;
         durability_check(sim, node, i);
         static const uint8_t none[16];
         if (there && memcmp(workload->deleted_uid, none, 16) != 0 &&
-            memcmp(object.uid, workload->deleted_uid, 16) == 0)
+            memcmp(object->uid, workload->deleted_uid, 16) == 0)
             sim_break(sim, "invariant 7: the deleted %s is alive at m%u", workload->key,
                       node->index);
     }

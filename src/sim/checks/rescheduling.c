@@ -18,19 +18,17 @@ struct placements {
     size_t count, capacity;
 };
 
-static bool note_placement(void *context, const struct wire_assignment *assignment)
+static void note_placement(struct placements *placements, const struct wire_assignment *assignment)
 {
-    struct placements *placements = context;
     if (jobs_has(assignment) || daemons_has(assignment) || affinity_has(assignment) ||
         volumes_has(assignment) || statefulset_has(assignment))
-        return true; /* Skip pods that finish, have placement constraints, or wait for a lease. */
+        return; /* Skip pods that finish, have placement constraints, or wait for a lease. */
     MEM_GROW(placements->items, placements->count, placements->capacity);
     struct placement *placement = &placements->items[placements->count++];
     memcpy(&placement->workload_hash, assignment->slot.workload_uid,
            sizeof(placement->workload_hash));
     placement->ordinal = assignment->slot.ordinal;
     placement->node = assignment->node;
-    return true;
 }
 
 static uint64_t node_of_slot(const struct placements *placements, const struct placement *slot)
@@ -73,7 +71,8 @@ static void compare_placements(struct sim *sim, const struct placements *before,
 {
     struct placements after = {.items = NULL};
     reason[0] = '\0';
-    core_each_assignment(sim_any_core(sim, UINT32_MAX), note_placement, &after);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(sim_any_core(sim, UINT32_MAX)))
+        note_placement(&after, assignment);
     for (size_t i = 0; i < before->count && reason[0] == '\0'; i++) {
         uint64_t node = node_of_slot(&after, &before->items[i]);
         bool was_dead = before->items[i].node == dead;
@@ -109,12 +108,6 @@ static void expect_placements(struct sim *sim, const struct placements *before, 
         sim_break(sim, "invariant 11: %s, %s", when, reason);
 }
 
-static bool count_running(void *context, const struct wire_assignment *assignment)
-{
-    *(size_t *)context += assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING;
-    return true;
-}
-
 /* Checks that pods move only to the returning node, that it gets at most 1.3 times its share, and
  * that placement is then stable. */
 static void expect_return(struct sim *sim, const struct placements *before, uint64_t back)
@@ -124,8 +117,10 @@ static void expect_return(struct sim *sim, const struct placements *before, uint
     size_t moved_count = 0, pods_count = 0;
     if (!sim_run_until(sim, sim->now_ms + 30000) || !sim_await_quiet(sim, "after a node returned"))
         return;
-    core_each_assignment(sim_any_core(sim, UINT32_MAX), note_placement, &after);
-    core_each_assignment(sim_any_core(sim, UINT32_MAX), count_running, &pods_count);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(sim_any_core(sim, UINT32_MAX)))
+        note_placement(&after, assignment);
+    STORE_ASSIGNMENTS_FOREACH (each, core_store(sim_any_core(sim, UINT32_MAX)))
+        pods_count += each->state == WIRE_ASSIGNMENT_STATE_RUNNING;
     for (size_t i = 0; i < before->count; i++) {
         uint64_t node = node_of_slot(&after, &before->items[i]);
         if (node == before->items[i].node || was_spread(before, &after, &before->items[i]))
@@ -161,12 +156,14 @@ void check_one_death(struct sim *sim)
         return;
     uint32_t spread = check_spread_begin(sim);
     struct sim_forecast *forecast = check_successors_begin(sim, dead);
-    core_each_assignment(sim_any_core(sim, victim), note_placement, &before);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(sim_any_core(sim, victim)))
+        note_placement(&before, assignment);
     node_power_off(sim, &sim->nodes[victim]);
     expect_placements(sim, &before, dead, "after a node died");
     check_successors(sim, forecast);
     check_spread(sim, spread, "after a node died");
-    core_each_assignment(sim_any_core(sim, victim), note_placement, &healed);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(sim_any_core(sim, victim)))
+        note_placement(&healed, assignment);
     struct sim_event boot = {
         .kind = SIM_BOOT, .to = victim, .from = victim, .at_ms = sim->now_ms + 1};
     boot.incarnation = sim->nodes[victim].incarnation;

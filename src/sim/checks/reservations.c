@@ -59,22 +59,16 @@ struct rivalry {
     size_t pvcs_count, volumes_count, reserved_count;
 };
 
-static bool count_static_volume(void *context, const struct store_object *object)
-{
-    (void)object;
-    ((struct rivalry *)context)->volumes_count++;
-    return true;
-}
-
 static void note_rival(struct rivalry *rivalry, const struct core *core, const char *pvc_key)
 {
-    struct store_object object;
     char key[MODEL_KEY_TEXT_BYTES_MAX], *volume = rivalry->volumes[rivalry->reserved_count];
-    if (!core_object(core, pvc_key, &object))
+    const struct store_object *object = core_get(core, pvc_key);
+    if (object == NULL)
         return;
     rivalry->pvcs_count++;
-    if (!model_reservation_key(pvc_key, object.uid, key) || !core_object(core, key, &object) ||
-        !model_binding_read_volume(KUBE_OF(volume_binding, &object), volume))
+    if (!model_reservation_key(pvc_key, object->uid, key) ||
+        (object = core_get(core, key)) == NULL ||
+        !model_binding_read_volume(KUBE_OF(volume_binding, object), volume))
         return;
     for (size_t i = 0; i < rivalry->reserved_count; i++)
         if (strcmp(rivalry->volumes[i], volume) == 0)
@@ -92,7 +86,8 @@ static bool are_rivals_settled(struct sim *sim)
         char key[64];
         if (core == NULL)
             continue;
-        core_each_object(core, "persistentvolumes//static-", count_static_volume, &rivalry);
+        CORE_OBJECTS_FOREACH (object, core, "persistentvolumes//static-")
+            rivalry.volumes_count++;
         for (unsigned rival = 0; rival < RIVALS_COUNT; rival++) {
             (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/rival-%u", rival);
             note_rival(&rivalry, core, key);

@@ -19,11 +19,11 @@
 static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,
                         uint32_t *ret_replicas)
 {
-    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
-    if (!core_object(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key, &object) ||
-        model_workload_decode(object.body, &spec, &error) < 0)
+    const struct store_object *object =
+        core_get(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key);
+    if (object == NULL || model_workload_decode(object->body, &spec, &error) < 0)
         return false;
     *ret_hash = spec.template_hash;
     *ret_replicas = spec.replicas;

@@ -167,7 +167,6 @@ struct change {
 static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_change)
 {
     struct sim_rollout *rollout = &sim->rollout;
-    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     struct core *core = sim_any_core(sim, UINT32_MAX);
@@ -175,14 +174,14 @@ static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_c
     bool scales = prng_below(prng, 3) == 0;
     uint32_t replicas = (uint32_t)prng_between(prng, 1, 8);
     const char *strategy = strategies[prng_below(prng, sizeof(strategies) / sizeof(strategies[0]))];
-    if (!core_object(core, sim->workloads[number].key, &object) ||
-        model_workload_decode(object.body, &spec, &error) < 0)
+    const struct store_object *object = core_get(core, sim->workloads[number].key);
+    if (object == NULL || model_workload_decode(object->body, &spec, &error) < 0)
         return false;
     uint32_t before = spec.replicas;
     model_workload_fini(&spec);
     *rollout = (struct sim_rollout){.desired = before,
                                     .updates_lost = sim_has_fault(sim, SIM_FAULT_REORDER)};
-    memcpy(rollout->uid, object.uid, sizeof(rollout->uid));
+    memcpy(rollout->uid, object->uid, sizeof(rollout->uid));
     uint32_t ready, total;
     rollout->ignored_slots = ~rollout_count_pods(sim, rollout, &ready, &total);
     if (!scales)

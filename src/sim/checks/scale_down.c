@@ -129,7 +129,7 @@ static bool find_replicas(struct shrink_race *shrink)
 static bool scale_up(struct shrink_race *shrink)
 {
     struct sim *sim = shrink->race.sim;
-    struct store_object object;
+    const struct store_object *object = NULL;
     char key[80], manifest[400];
     (void)snprintf(key, sizeof(key), "%s/" SHRINK_NAMESPACE "/s",
                    shrinking_kinds[shrink->kind].prefix);
@@ -139,9 +139,10 @@ static bool scale_up(struct shrink_race *shrink)
                    "{metadata: {labels: {app: s}}, spec: {containers: [{name: c, image: i}]}}}}",
                    shrinking_kinds[shrink->kind].version, shrinking_kinds[shrink->kind].kind,
                    SHRINK_REPLICAS, shrinking_kinds[shrink->kind].selector);
-    if (!race_apply(&shrink->race, key, manifest) || !core_object(sim->nodes[0].core, key, &object))
+    if (!race_apply(&shrink->race, key, manifest) ||
+        (object = core_get(sim->nodes[0].core, key)) == NULL)
         return false;
-    memcpy(shrink->workload_uid, object.uid, sizeof(object.uid));
+    memcpy(shrink->workload_uid, object->uid, sizeof(object->uid));
     const uint64_t give_up_ms = sim->now_ms + SETTLE_MS_MAX;
     while (!find_replicas(shrink) && sim_await_quiet(sim, "before a scale-down"))
         if (sim->now_ms > give_up_ms)

@@ -8,27 +8,20 @@ struct ready_slots {
     bool ready[1024];
 };
 
-static bool note_ready(void *context, const struct wire_assignment *assignment)
-{
-    struct ready_slots *slots = context;
-    if (assignment->ready && assignment->slot.ordinal < 1024)
-        slots->ready[assignment->slot.ordinal] = true;
-    return true;
-}
-
 void check_reasons_of(struct sim *sim, struct sim_node *node, const char *key)
 {
-    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     struct ready_slots slots = {.ready = {false}};
     uint8_t uid[16];
     char text[512];
-    if (!core_object(node->core, key, &object) ||
-        model_workload_decode(object.body, &spec, &error) < 0)
+    const struct store_object *object = core_get(node->core, key);
+    if (object == NULL || model_workload_decode(object->body, &spec, &error) < 0)
         return;
-    memcpy(uid, object.uid, sizeof(uid));
-    core_each_assignment_of(node->core, uid, note_ready, &slots);
+    memcpy(uid, object->uid, sizeof(uid));
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(node->core), .workload_uid = uid)
+        if (assignment->ready && assignment->slot.ordinal < 1024)
+            slots.ready[assignment->slot.ordinal] = true;
     for (uint32_t i = 0; i < spec.replicas && i < 1024; i++) {
         (void)core_why_pending(node->core, uid, i, text, sizeof(text));
         if (!slots.ready[i] && text[0] == '\0')
@@ -43,9 +36,8 @@ struct back_off_search {
     bool found;
 };
 
-static bool find_back_off(void *context, const struct store_object *object)
+static bool find_back_off(struct back_off_search *search, const struct store_object *object)
 {
-    struct back_off_search *search = context;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     char text[512];
@@ -58,27 +50,30 @@ static bool find_back_off(void *context, const struct store_object *object)
     return !search->found;
 }
 
-/* The pods of a DaemonSet all have slot 0, so the reason for slot 1 is that of a missing pod. */
-static bool find_daemon_back_off(void *context, const struct store_object *object)
-{
-    struct back_off_search *search = context;
-    char text[512];
-    search->found = strstr(core_why_pending(search->core, object->uid, 1, text, sizeof(text)),
-                           "back-off") != NULL;
-    return !search->found;
-}
-
 bool sim_backs_off(const struct sim *sim)
 {
     struct back_off_search search = {.found = false};
     for (uint32_t i = 0; i < sim->options.nodes && !search.found; i++) {
         search.core = sim->nodes[i].core;
         if (search.core != NULL)
-            core_each_object(search.core, "deployments.apps/", find_back_off, &search);
+            CORE_OBJECTS_FOREACH (object, search.core, "deployments.apps/")
+                if (!find_back_off(&search, object))
+                    break;
         if (search.core != NULL && !search.found)
-            core_each_object(search.core, "statefulsets.apps/", find_back_off, &search);
+            CORE_OBJECTS_FOREACH (object, search.core, "statefulsets.apps/")
+                if (!find_back_off(&search, object))
+                    break;
         if (search.core != NULL && !search.found)
-            core_each_object(search.core, "daemonsets.apps/", find_daemon_back_off, &search);
+            /* The pods of a DaemonSet all have slot 0, so the reason for slot 1 is that of a
+             * missing pod. */
+            CORE_OBJECTS_FOREACH (each, search.core, "daemonsets.apps/") {
+                char text[512];
+                search.found =
+                    strstr(core_why_pending(search.core, each->uid, 1, text, sizeof(text)),
+                           "back-off") != NULL;
+                if (search.found)
+                    break;
+            }
     }
     return search.found;
 }

@@ -18,15 +18,15 @@ static uint32_t replicas_on(struct sim_node *node, const uint8_t workload_uid[st
 
 void check_spread(struct sim *sim, uint32_t number, const char *when)
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     uint32_t most = 0, least = UINT32_MAX, most_at = 0, least_at = 0;
     if (number == SIM_NO_WORKLOAD || sim->result->broken ||
-        !core_object(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key, &object))
+        (object = core_get(sim_any_core(sim, UINT32_MAX), sim->workloads[number].key)) == NULL)
         return;
-    json_auto_t *template = sim_template_parse(object.body);
+    json_auto_t *template = sim_template_parse(object->body);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
-        uint32_t count = replicas_on(node, object.uid);
+        uint32_t count = replicas_on(node, object->uid);
         if (node->core == NULL)
             continue;
         if (count > most) {

@@ -42,23 +42,6 @@ static struct lost_pod *find(const struct sim_forecast *forecast, const struct w
     return NULL;
 }
 
-static bool note_lost(void *context, const struct wire_assignment *pod)
-{
-    struct sim_forecast *forecast = context;
-    if (pod->node != forecast->victim || jobs_has(pod) || daemons_has(pod) || affinity_has(pod) ||
-        volumes_has(pod) || statefulset_has(pod))
-        return true;
-    if (find(forecast, &pod->slot) == NULL) {
-        MEM_GROW(forecast->pods, forecast->count, forecast->capacity);
-        forecast->pods[forecast->count++] = (struct lost_pod){
-            .slot = pod->slot,
-            .template = sim_template_parse(core_assignment_body(forecast->observer, pod)),
-            .created_wall_ms = pod->created_wall_ms};
-    }
-    find(forecast, &pod->slot)->replicas_count++;
-    return true;
-}
-
 static void note_prepared(const struct sim_forecast *forecast, const struct wire_slot *slot)
 {
     struct lost_pod *lost = find(forecast, slot);
@@ -80,7 +63,19 @@ struct sim_forecast *check_successors_begin(struct sim *sim, uint64_t victim)
     forecast->victim = victim;
     forecast->observer = sim_any_core(sim, UINT32_MAX);
     if (sim->options.nodes <= NODES_MAX && !sim->result->broken)
-        core_each_assignment(forecast->observer, note_lost, forecast);
+        STORE_ASSIGNMENTS_FOREACH (each, core_store(forecast->observer)) {
+            if (each->node != forecast->victim || jobs_has(each) || daemons_has(each) ||
+                affinity_has(each) || volumes_has(each) || statefulset_has(each))
+                continue;
+            if (find(forecast, &each->slot) == NULL) {
+                MEM_GROW(forecast->pods, forecast->count, forecast->capacity);
+                forecast->pods[forecast->count++] = (struct lost_pod){
+                    .slot = each->slot,
+                    .template = sim_template_parse(core_assignment_body(forecast->observer, each)),
+                    .created_wall_ms = each->created_wall_ms};
+            }
+            find(forecast, &each->slot)->replicas_count++;
+        }
     if (forecast->count > 0)
         (void)sim_run_until(sim, sim->now_ms + POD_AGE_MS_MIN);
     for (uint32_t i = 0; i < sim->options.nodes && forecast->count > 0; i++) {
@@ -109,12 +104,6 @@ static bool runs_slot(struct sim_node *node, const struct wire_slot *slot)
     return false;
 }
 
-static bool note_rank(void *context, const struct wire_assignment *pod)
-{
-    *(uint32_t *)context = pod->rank;
-    return true;
-}
-
 static void check_pod(struct sim *sim, const struct lost_pod *lost)
 {
     uint32_t surprised = UINT32_MAX;
@@ -130,7 +119,8 @@ static void check_pod(struct sim *sim, const struct lost_pod *lost)
     if (surprised == UINT32_MAX)
         return;
     uint32_t rank = 0;
-    core_each_assignment_of_slot(sim->nodes[surprised].core, &lost->slot, note_rank, &rank);
+    STORE_ASSIGNMENTS_FOREACH (pod, core_store(sim->nodes[surprised].core), .slot = &lost->slot)
+        rank = pod->rank;
     if (rank < SUCCESSORS_MAX)
         sim_break(sim, "invariant 88: m%u took over slot %u at rank %u without having predicted it",
                   surprised, lost->slot.ordinal, rank);

@@ -21,24 +21,21 @@ struct pod_count {
     char pod_key[128];
 };
 
-static bool count_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct pod_count *pod_count = context;
-    pod_count->count++;
-    pod_count->ready_count += assignment->ready;
-    pod_count->node = assignment->node;
-    memcpy(pod_count->pod_uid, assignment->pod_uid, sizeof(pod_count->pod_uid));
-    (void)snprintf(pod_count->pod_key, sizeof(pod_count->pod_key), "pods/default/%.*s",
-                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data);
-    return true;
-}
-
 static struct pod_count count_pods_of(const struct sim_node *node, const char *key)
 {
     struct pod_count pod_count = {.count = 0};
-    struct store_object object;
-    if (node->core != NULL && core_object(node->core, key, &object))
-        core_each_assignment_of(node->core, object.uid, count_pod, &pod_count);
+    const struct store_object *object = NULL;
+    if (node->core != NULL && (object = core_get(node->core, key)) != NULL)
+        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(node->core),
+                                   .workload_uid = object->uid) {
+            pod_count.count++;
+            pod_count.ready_count += assignment->ready;
+            pod_count.node = assignment->node;
+            memcpy(pod_count.pod_uid, assignment->pod_uid, sizeof(pod_count.pod_uid));
+            (void)snprintf(pod_count.pod_key, sizeof(pod_count.pod_key), "pods/default/%.*s",
+                           (int)assignment->pod_name.size_bytes,
+                           (const char *)assignment->pod_name.data);
+        }
     return pod_count;
 }
 

@@ -84,15 +84,15 @@ static const struct history *update_history(struct sim *sim, const struct sim_no
                                             unsigned number)
 {
     struct history *history = &sim->watches->histories[node->index][number];
-    struct store_object object;
     char key[64];
     (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
-    bool exists = core_object(node->core, key, &object);
-    if (!exists || memcmp(history->uid, object.uid, sizeof(object.uid)) != 0)
+    const struct store_object *object = core_get(node->core, key);
+    bool exists = object != NULL;
+    if (!exists || memcmp(history->uid, object->uid, sizeof(object->uid)) != 0)
         append_serial(history, ABSENT);
     if (exists) {
-        json_t *json = model_body_parse(object.body);
-        memcpy(history->uid, object.uid, sizeof(object.uid));
+        json_t *json = model_body_parse(object->body);
+        memcpy(history->uid, object->uid, sizeof(object->uid));
         append_serial(history, serial_of(json));
         json_decref(json);
     }

@@ -57,14 +57,14 @@ static void pass(struct sim *sim, uint64_t duration_ms)
 /* Checks that every node has the object with this body. Returns the last node's copy. */
 static struct store_object expect_everywhere(struct sim *sim, const char *name, const char *body)
 {
-    struct store_object object = {.key = NULL};
+    const struct store_object *object = NULL;
     char key[64];
     for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++)
-        if (!core_object(sim->nodes[i].core, key_of(name, key), &object) ||
-            object.body.size_bytes != strlen(body) ||
-            memcmp(object.body.data, body, strlen(body)) != 0)
+        if ((object = core_get(sim->nodes[i].core, key_of(name, key))) == NULL ||
+            object->body.size_bytes != strlen(body) ||
+            memcmp(object->body.data, body, strlen(body)) != 0)
             sim_break(sim, "invariant 36: m%u lacks the last write of %s", i, key);
-    return object;
+    return object != NULL ? *object : (struct store_object){.key = NULL};
 }
 
 static void expect_reported(struct sim *sim, const struct sim_node *node, bool expected)

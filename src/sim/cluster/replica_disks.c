@@ -29,23 +29,24 @@ bool replica_disks_binding(const struct sim_node *node, size_t volume,
                            struct model_binding *ret_binding)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    return node->core != NULL && core_object(node->core, replicas_claim_keys[volume], &object) &&
-           model_binding_key(object.key, object.uid, key) &&
-           core_object(node->core, key, &object) && MODEL_BINDING_OF(&object, ret_binding);
+    const struct store_object *object = NULL;
+    return node->core != NULL &&
+           (object = core_get(node->core, replicas_claim_keys[volume])) != NULL &&
+           model_binding_key(object->key, object->uid, key) &&
+           (object = core_get(node->core, key)) != NULL && MODEL_BINDING_OF(object, ret_binding);
 }
 
 wall_ms_t replica_disks_shown(struct sim *sim, const struct sim_node *observer,
                               const struct sim_node *holder, size_t volume)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
+    const struct store_object *object = NULL;
     struct model_replica replica;
     bool is_shown = observer->core != NULL &&
                     model_replica_key(replicas_claim_keys[volume], sim->replicas->uids[volume],
                                       holder->node_id, key) &&
-                    core_object(observer->core, key, &object) &&
-                    MODEL_REPLICA_OF(&object, &replica);
+                    (object = core_get(observer->core, key)) != NULL &&
+                    MODEL_REPLICA_OF(object, &replica);
     return is_shown ? replica.instant_wall_ms : 0;
 }
 

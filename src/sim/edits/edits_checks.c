@@ -147,8 +147,8 @@ static bool is_within_surge(const struct pod_census *census)
 
 bool edits_hold(struct sim *sim, const struct edited *workload, char *reason)
 {
-    struct store_object object;
-    if (!core_object(sim->nodes[0].core, workload->key, &object))
+    const struct store_object *object = core_get(sim->nodes[0].core, workload->key);
+    if (object == NULL)
         return true;
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
         if (!sim_node_repels(node, pod->template, "NoExecute"))
@@ -158,7 +158,7 @@ bool edits_hold(struct sim *sim, const struct edited *workload, char *reason)
                        workload->name, node->index);
         return false;
     }
-    const struct pod_census census = take_census(sim, workload, object.body);
+    const struct pod_census census = take_census(sim, workload, object->body);
     if (!is_available(sim, workload, &census))
         (void)snprintf(reason, SIM_REASON_BYTES,
                        "invariant 60: %s has %u of %u pods Ready, but its old template fits and "

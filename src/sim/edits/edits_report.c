@@ -44,10 +44,10 @@ static void report_slot(struct sim *sim, struct core *core, const struct edited 
 
 static void report_workload(struct sim *sim, struct core *core, const struct edited *workload)
 {
-    struct store_object stored;
-    if (core == NULL || !core_object(core, workload->key, &stored))
+    const struct store_object *stored = NULL;
+    if (core == NULL || (stored = core_get(core, workload->key)) == NULL)
         return;
-    json_auto_t *object = model_body_parse(stored.body);
+    json_auto_t *object = model_body_parse(stored->body);
     buf_printf(&sim->edits->log, "  %s: write %s of %u is stored, with v%u\n", workload->name,
                field_text(object, "metadata.annotations.write"), workload->writes_count,
                edits_version_of(field_at(object, "spec.template")));

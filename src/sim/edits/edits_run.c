@@ -18,11 +18,11 @@
 /* Returns true if the user's template is stored, and notes the workload's UID. */
 static bool is_applied(const struct sim *sim, struct edited *workload)
 {
-    struct store_object stored;
-    if (!core_object(sim->nodes[0].core, workload->key, &stored))
+    const struct store_object *stored = core_get(sim->nodes[0].core, workload->key);
+    if (stored == NULL)
         return false;
-    json_auto_t *object = model_body_parse(stored.body);
-    memcpy(workload->uid, stored.uid, sizeof(workload->uid));
+    json_auto_t *object = model_body_parse(stored->body);
+    memcpy(workload->uid, stored->uid, sizeof(workload->uid));
     return edits_version_of(field_at(object, "spec.template")) == workload->version;
 }
 

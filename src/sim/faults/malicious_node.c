@@ -82,9 +82,8 @@ static void forge_status(const struct core_member *subject, struct buf *lie)
     wire_put_node_status(lie, &status);
 }
 
-static bool check(void *context, const struct core_member *member)
+static bool check(struct sim *sim, const struct core_member *member)
 {
-    struct sim *sim = context;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (sim->nodes[i].node_id == member->node &&
             (member->record->generation > sim->nodes[i].generation + INCARNATION_HONEST_MAX ||
@@ -110,7 +109,9 @@ void liar_lie(struct sim *sim)
     uint32_t liar = sim->options.nodes - 1;
     if (victim->core == NULL || name == victim || victim->index == liar || subject->index == liar)
         return;
-    core_each_member(victim->core, check, sim);
+    CORE_MEMBERS_FOREACH (each, victim->core)
+        if (!check(sim, each))
+            break;
     if (!core_member(victim->core, subject->node_id, &member) || member.record == NULL)
         return;
     switch (prng_below(&sim->liar_prng, 3)) {

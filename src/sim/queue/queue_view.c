@@ -24,36 +24,37 @@ struct queued *queued_find(struct sim_queue *queue, const uint8_t uid[static 16]
 
 static int64_t read_priority(const struct core *core, const char *class_name)
 {
-    struct store_object stored;
+    const struct store_object *stored = NULL;
     char key[96];
     (void)snprintf(key, sizeof(key), "priorityclasses.scheduling.k8s.io//%s", class_name);
-    json_auto_t *object = core_object(core, key, &stored) ? model_body_parse(stored.body) : NULL;
+    json_auto_t *object =
+        (stored = core_get(core, key)) != NULL ? model_body_parse(stored->body) : NULL;
     return field_number(object, "value", 0);
 }
 
 /* Returns false if the node does not have the object. */
 static bool read_object(const struct sim *sim, const struct core *core, struct queued *workload)
 {
-    struct store_object stored;
-    if (!core_object(core, workload->key, &stored))
+    const struct store_object *stored = core_get(core, workload->key);
+    if (stored == NULL)
         return false;
     if (workload->units != 0)
         return true;
-    json_auto_t *object = model_body_parse(stored.body);
+    json_auto_t *object = model_body_parse(stored->body);
     const json_t *pod = field_at(object, "spec.template.spec");
     const json_t *limits =
         field_at(json_array_get(field_at(pod, "containers"), 0), "resources.limits");
     const json_t *units = json_object_get(limits, sim->queue->uses_cpus ? "cpu" : QUEUE_GPU);
     const int64_t replicas = field_number(object, "spec.replicas", 0);
-    memcpy(workload->uid, stored.uid, sizeof(workload->uid));
+    memcpy(workload->uid, stored->uid, sizeof(workload->uid));
     (void)snprintf(workload->namespace_name, sizeof(workload->namespace_name), "%s",
                    field_text(object, "metadata.namespace"));
     workload->units = (uint32_t)strtoul(json_text(units), NULL, 10);
     workload->slots_count = (uint32_t)field_number(object, "spec.completions", replicas);
     workload->parallelism = (uint32_t)field_number(object, "spec.parallelism", replicas);
     workload->priority = read_priority(core, field_text(pod, "priorityClassName"));
-    workload->created_wall_ms = stored.created_wall_ms;
-    workload->hlc = stored.version.hlc;
+    workload->created_wall_ms = stored->created_wall_ms;
+    workload->hlc = stored->version.hlc;
     workload->zone = field_text(pod, "nodeSelector.zone")[0];
     workload->is_job = replicas == 0;
     workload->is_gang =
@@ -87,9 +88,8 @@ struct slot_reader {
     bool is_disrupted;
 };
 
-static bool read_assignment(void *context, const struct wire_assignment *pod)
+static void read_assignment(struct slot_reader *reader, const struct wire_assignment *pod)
 {
-    struct slot_reader *reader = context;
     const bool is_done = pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED,
                has_failed = pod->state == WIRE_ASSIGNMENT_STATE_FAILED,
                is_stopping = pod->state == WIRE_ASSIGNMENT_STATE_STOPPING;
@@ -99,14 +99,13 @@ static bool read_assignment(void *context, const struct wire_assignment *pod)
     reader->entry.active_count += !is_done && !has_failed && !is_stopping;
     /* A rank that has succeeded keeps its requests until its gang ends. */
     if (has_failed || (is_done && !reader->entry.workload->is_gang))
-        return true;
+        return;
     for (uint32_t i = 0; i < reader->sim->options.nodes; i++) {
         const int32_t units =
             reader->sim->nodes[i].node_id == pod->node ? units_of(reader->sim, &pod->requests) : 0;
         reader->view->nodes[i].unused -= units;
         reader->view->nodes[i].eventual -= reader->entry.workload->is_job ? 0 : units;
     }
-    return true;
 }
 
 static bool has_finished(struct core *core, const struct queued *job)
@@ -134,7 +133,8 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
 {
     struct slot_reader reader = {sim, view, .entry = {workload, .is_recent = is_recent}};
     struct view_entry *entry = &reader.entry;
-    core_each_assignment_of(node->core, workload->uid, read_assignment, &reader);
+    STORE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), .workload_uid = workload->uid)
+        read_assignment(&reader, pod);
     /* A Job without retries fails if a lost disk may have recorded its start. */
     reader.is_disrupted |=
         !workload->has_retries && !workload->is_calm && durability_lost_disks(sim);
@@ -154,26 +154,20 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
     view->entries[view->count++] = *entry;
 }
 
-static bool count_live_member(void *count, const struct core_member *member)
-{
-    *(uint32_t *)count +=
-        member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    return true;
-}
-
 struct queue_view *view_read(struct sim *sim, const struct sim_node *node)
 {
     struct queue_view *view = MEM_NEW(struct queue_view);
     bool is_recent = false;
     uint32_t live_count = 0, known_count = 0;
-    core_each_member(node->core, count_live_member, &live_count);
+    CORE_MEMBERS_FOREACH (each, node->core)
+        live_count += each->status == CORE_MEMBER_ALIVE || each->status == CORE_MEMBER_SUSPECT;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct core_member member;
         if (!core_member(node->core, sim->nodes[i].node_id, &member))
             continue;
         const int32_t units = units_of(sim, &member.record->capacity);
         is_recent |= node_now(sim, node).boot_ms < member.since_boot_ms + MEMBER_BATCH_MS;
-        (void)count_live_member(&known_count, &member);
+        known_count += member.status == CORE_MEMBER_ALIVE || member.status == CORE_MEMBER_SUSPECT;
         if (!member.evictable)
             view->nodes[i] =
                 (struct view_node){(char)member.record->labels[0].value.data[0],

@@ -50,8 +50,7 @@ static struct sim_node *draw_present(struct sim *sim, uint32_t but)
 
 static bool shows(const struct sim_node *node, const char *key)
 {
-    struct store_object object;
-    return core_object(node->core, key, &object);
+    return core_get(node->core, key) != NULL;
 }
 
 /* ---- Hooks */
@@ -104,7 +103,6 @@ static void write_object(struct sim *sim, struct sim_node *node, const char *key
 static size_t create(struct sim *sim, struct sim_node *node, bool is_workload)
 {
     struct sim_absences *absences = sim->absences;
-    struct store_object object;
     char body[512];
     size_t number = absences->count;
     MEM_GROW(absences->objects, absences->count, absences->capacity);
@@ -122,8 +120,9 @@ static size_t create(struct sim *sim, struct sim_node *node, bool is_workload)
         (void)snprintf(body, sizeof(body),
                        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a%zu}}", number);
     write_object(sim, node, tracked->key, body);
-    if (core_object(node->core, tracked->key, &object))
-        memcpy(tracked->uid, object.uid, sizeof(tracked->uid));
+    const struct store_object *object = core_get(node->core, tracked->key);
+    if (object != NULL)
+        memcpy(tracked->uid, object->uid, sizeof(tracked->uid));
     return number;
 }
 

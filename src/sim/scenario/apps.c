@@ -229,8 +229,8 @@ bool apps_settled(struct sim *sim, struct core *core, char *reason)
 
 static void check_app(struct sim *sim, struct sim_node *node, const struct app *app)
 {
-    struct store_object object;
-    if (!core_object(node->core, app->key, &object) || !bytes_equal_string(object.body, app->body))
+    const struct store_object *object = core_get(node->core, app->key);
+    if (object == NULL || !bytes_equal_string(object->body, app->body))
         sim_break(sim, "invariants 4 and 5: m%u lacks the last version of %s", node->index,
                   app->name);
     const struct service *service = service_of(node_services(node), app);

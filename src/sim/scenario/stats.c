@@ -62,26 +62,16 @@ void stats_member(struct sim *sim, const struct sim_node *node, uint64_t node_id
     sim->stats->false_positives_minus += !node->disturbed;
 }
 
-struct evictions {
-    struct sim *sim;
-};
-
-static bool count_eviction(void *context, const struct core_member *member)
-{
-    struct evictions *evictions = context;
-    const struct sim_node *subject = sim_node_of(evictions->sim, member);
-    if (member->status == CORE_MEMBER_DEAD && member->evictable &&
-        subject->node_id == member->node && !subject->disturbed)
-        evictions->sim->stats->false_evictions++;
-    return true;
-}
-
 void stats_count_evictions(struct sim *sim)
 {
-    struct evictions evictions = {.sim = sim};
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (sim->nodes[i].core != NULL && !sim->nodes[i].stalled)
-            core_each_member(sim->nodes[i].core, count_eviction, &evictions);
+            CORE_MEMBERS_FOREACH (member, sim->nodes[i].core) {
+                const struct sim_node *subject = sim_node_of(sim, member);
+                if (member->status == CORE_MEMBER_DEAD && member->evictable &&
+                    subject->node_id == member->node && !subject->disturbed)
+                    sim->stats->false_evictions++;
+            }
 }
 
 void stats_sample(struct sim *sim)

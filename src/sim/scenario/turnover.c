@@ -147,12 +147,11 @@ static bool has_announced_leave(struct sim *sim)
 static bool is_back(struct sim *sim)
 {
     char key[CORE_REMOVAL_KEY_BYTES];
-    struct store_object removal;
     const uint64_t node = sim->turnover->subject->node_id;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (sim->nodes[i].core != NULL &&
             (!has_status(&sim->nodes[i], node, CORE_MEMBER_ALIVE) ||
-             core_object(sim->nodes[i].core, core_removal_key(node, key), &removal)))
+             core_get(sim->nodes[i].core, core_removal_key(node, key)) != NULL))
             return false;
     return true;
 }
@@ -251,9 +250,8 @@ struct node_census {
     uint32_t *listed_counts; /* Indexed like `names`. */
 };
 
-static bool check_member(void *context, const struct core_member *member)
+static bool check_member(struct node_census *census, const struct core_member *member)
 {
-    struct node_census *census = context;
     struct sim *sim = census->sim;
     const struct sim_node *node = sim_node_of(sim, member);
     const bool runs = node->core != NULL && node->node_id == member->node;
@@ -283,7 +281,9 @@ static void check_members(struct sim *sim)
         if (sim->nodes[i].core == NULL)
             continue;
         census.listed_counts = MEM_NEW_ARRAY(uint32_t, sim->options.nodes);
-        core_each_member(sim->nodes[i].core, check_member, &census);
+        CORE_MEMBERS_FOREACH (member, sim->nodes[i].core)
+            if (!check_member(&census, member))
+                break;
         mem_free(census.listed_counts);
     }
 }

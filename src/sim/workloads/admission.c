@@ -51,8 +51,7 @@ static void configure(struct sim *sim, struct sim_node *node)
 
 static bool knows_webhook(const struct sim_node *node)
 {
-    struct store_object object;
-    return core_object(node->core, CONFIGURATION, &object);
+    return core_get(node->core, CONFIGURATION) != NULL;
 }
 
 void admission_sim_init(struct sim *sim)
@@ -214,15 +213,16 @@ static void apply(struct sim *sim, int replicas, int version)
 /* Checks which slots have a Ready pod on one side, and returns a node that has one. */
 static struct sim_node *expect_slots(struct sim *sim, uint32_t side, int count, const char *when)
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     struct sim_node *holder = NULL;
     unsigned slots = 0;
-    if (sim->result->broken || !core_object(sim_any_core(sim, UINT32_MAX), KEY, &object))
+    if (sim->result->broken || (object = core_get(sim_any_core(sim, UINT32_MAX), KEY)) == NULL)
         return NULL;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_pod *pod = sim->side[i] == side ? sim_pods_first(&sim->nodes[i]) : NULL;
         for (; pod != NULL; pod = sim_pods_next(pod)) {
-            if (memcmp(pod->slot.workload_uid, object.uid, 16) != 0 || !pod->ready || pod->stopping)
+            if (memcmp(pod->slot.workload_uid, object->uid, 16) != 0 || !pod->ready ||
+                pod->stopping)
                 continue;
             slots |= 1U << pod->slot.ordinal;
             holder = &sim->nodes[i];
@@ -255,27 +255,17 @@ static void check_failover(struct sim *sim, struct sim_node *victim)
     fault_heal(sim);
 }
 
-static bool count_record(void *context, const struct store_object *object)
-{
-    *(int *)context +=
-        memmem(object->body.data, object->body.size_bytes, "/injected\"", 10) != NULL;
-    return true;
-}
-
-static bool count_stale(void *context, const struct wire_assignment *assignment)
-{
-    *(int *)context -= assignment->admission != 0;
-    return true;
-}
-
 static void check_records(struct sim *sim)
 {
     struct core *core = sim_any_core(sim, UINT32_MAX);
-    struct store_object object;
     int count = 0;
-    core_each_object(core, RECORDS, count_record, &count);
-    if (core_object(core, KEY, &object))
-        core_each_stale_assignment_of(core, object.uid, count_stale, &count);
+    CORE_OBJECTS_FOREACH (each, core, RECORDS)
+        count += memmem(each->body.data, each->body.size_bytes, "/injected\"", 10) != NULL;
+    const struct store_object *object = core_get(core, KEY);
+    if (object != NULL)
+        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core), .workload_uid = object->uid,
+                                   .is_stale = true)
+            count -= assignment->admission != 0;
     /* After a partition, a slot's newest record need not be that of its pod. */
     if (count > 2 * (REPLICAS + 1))
         sim_break(sim, "invariant 114: %d records are left for %d pods", count, REPLICAS + 1);

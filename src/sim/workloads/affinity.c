@@ -82,13 +82,12 @@ void affinity_write(struct sim *sim, struct sim_node *node)
 {
     enum ruled ruled = (enum ruled)prng_below(&sim->affinity_prng, RULED_COUNT);
     uint64_t choice = prng_below(&sim->affinity_prng, 12);
-    struct store_object object;
     char key[64];
     key_of(ruled, key);
     uint32_t replicas_max = table[ruled].replicas_max;
     if (ruled == APART && sim->options.nodes < replicas_max)
         replicas_max = sim->options.nodes;
-    if (choice == 0 && core_object(node->core, key, &object)) {
+    if (choice == 0 && core_get(node->core, key) != NULL) {
         sim_trace(sim, "user deletes %s at m%u", key, node->index);
         request_delete(sim, node, key);
     } else if (choice < 6) {

@@ -119,17 +119,15 @@ static void add_problem(struct view *view, const char *namespace_name, const cha
     view->count++;
 }
 
-static bool add_dead_member(void *context, const struct core_member *member)
+static void add_dead_member(struct view *view, const struct core_member *member)
 {
-    struct view *view = context;
     const struct sim_node *node = sim_node_of(view->sim, member);
     char key[64];
     (void)snprintf(key, sizeof(key), "cluster/m%u", node->index);
     if (member->status != CORE_MEMBER_DEAD || node->node_id != member->node)
-        return true;
+        return;
     view->sim->alerts->disagreed |= node != view->sim->alerts->victim;
     add_problem(view, "", key);
-    return true;
 }
 
 static void observe(struct sim *sim, struct sim_node *node)
@@ -138,7 +136,8 @@ static void observe(struct sim *sim, struct sim_node *node)
     const size_t capacity = sim->options.nodes + FLOOD_COUNT + 2;
     struct view view = {sim, MEM_NEW_ARRAY(struct alerts_problem, capacity),
                         mem_alloc(capacity, sizeof(view.keys[0])), 0};
-    core_each_member(node->core, add_dead_member, &view);
+    CORE_MEMBERS_FOREACH (member, node->core)
+        add_dead_member(&view, member);
     if ((sim->now_ms - state->begin_ms) % 10000 < 1500)
         add_problem(&view, "shop", BRIEF_KEY);
     if (sim->now_ms < state->lasting_end_ms)

@@ -141,25 +141,15 @@ static void run_fault(struct sim *sim)
     }
 }
 
-static bool note_disagreement(void *context, const struct core_member *member)
-{
-    struct sim *sim = context;
-    const struct sim_node *node = sim_node_of(sim, member);
-    if (member->status == CORE_MEMBER_DEAD && node->node_id == member->node &&
-        node != sim->certificates->victim)
-        sim->certificates->disagreed = true;
-    return true;
-}
-
 /* Returns when the node's certificate became valid, or 0 if it has none. */
 static wall_ms_t check_secret(struct sim *sim, const struct sim_node *node)
 {
     struct error error = ERROR_INIT;
     struct buf chain = BUF_INIT, key = BUF_INIT;
     wall_ms_t begin_wall_ms = 0, end_wall_ms = 0;
-    struct store_object object;
+    const struct store_object *object = NULL;
     json_t *secret =
-        core_object(node->core, SECRET_KEY, &object) ? model_body_parse(object.body) : NULL;
+        (object = core_get(node->core, SECRET_KEY)) != NULL ? model_body_parse(object->body) : NULL;
     const json_t *data = json_object_get(secret, "data");
     base64_decode(json_text(json_object_get(data, "tls.crt")), &chain);
     base64_decode(json_text(json_object_get(data, "tls.key")), &key);
@@ -197,7 +187,12 @@ static void tick(struct sim *sim)
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         size_t orders_count = json_array_size(state->server.orders);
         if (sim->nodes[i].core != NULL)
-            core_each_member(sim->nodes[i].core, note_disagreement, sim);
+            CORE_MEMBERS_FOREACH (member, sim->nodes[i].core) {
+                const struct sim_node *node = sim_node_of(sim, member);
+                if (member->status == CORE_MEMBER_DEAD && node->node_id == member->node &&
+                    node != sim->certificates->victim)
+                    sim->certificates->disagreed = true;
+            }
         run_client(sim, &sim->nodes[i], &state->clients[i]);
         if (json_array_size(state->server.orders) > orders_count)
             check_orders(sim);

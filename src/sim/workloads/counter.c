@@ -48,14 +48,15 @@ struct sim_counter {
     bool accepted[VALUES_MAX];
 };
 
-static bool read_counter(const struct sim_node *node, struct store_object *ret_object,
-                         uint64_t *ret_value)
+static bool read_counter(const struct sim_node *node, uint64_t *ret_hlc, uint64_t *ret_value)
 {
     char text[64];
-    if (!core_object(node->core, KEY, ret_object))
+    const struct store_object *object = core_get(node->core, KEY);
+    if (object == NULL)
         return false;
-    (void)snprintf(text, sizeof(text), "%.*s", (int)ret_object->body.size_bytes,
-                   (const char *)ret_object->body.data);
+    *ret_hlc = object->version.hlc;
+    (void)snprintf(text, sizeof(text), "%.*s", (int)object->body.size_bytes,
+                   (const char *)object->body.data);
     *ret_value = strtoull(text + strlen(PREFIX), NULL, 10);
     return true;
 }
@@ -64,9 +65,8 @@ static bool read_counter(const struct sim_node *node, struct store_object *ret_o
 static void increment(struct sim *sim, struct client *client)
 {
     char body[64];
-    struct store_object object;
-    uint64_t value = 0;
-    bool exists = read_counter(client->node, &object, &value);
+    uint64_t hlc = 0, value = 0;
+    bool exists = read_counter(client->node, &hlc, &value);
     if (value + 1 >= VALUES_MAX)
         return;
     client->value = value + 1;
@@ -78,7 +78,7 @@ static void increment(struct sim *sim, struct client *client)
         (struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
                               .key = KEY,
                               .body = {(const uint8_t *)body, (size_t)length},
-                              .precondition_hlc = exists ? object.version.hlc : 0,
+                              .precondition_hlc = hlc,
                               /* The API's default, or an explicit level. */
                               .ack = client->value % 2 == 0 ? CORE_ACK_SHOWN : CORE_ACK_LOCAL,
                               .ack_timeout_ms = 100,
@@ -110,16 +110,6 @@ bool counter_reply(struct sim *sim, const struct effect *effect)
     return false;
 }
 
-static bool note_disagreement(void *context, const struct core_member *member)
-{
-    struct sim *sim = context;
-    const struct sim_node *node = sim_node_of(sim, member);
-    if (member->status == CORE_MEMBER_DEAD && node->node_id == member->node &&
-        node != sim->counter->victim)
-        sim->counter->disagreed = true;
-    return true;
-}
-
 /* Of two nodes, only the voter accepts conditional writes without the other. */
 static bool is_in_minority(const struct sim *sim, const struct sim_node *node)
 {
@@ -142,7 +132,12 @@ static bool tick(struct sim *sim)
         }
         if (client->node->core == NULL)
             continue;
-        core_each_member(client->node->core, note_disagreement, sim);
+        CORE_MEMBERS_FOREACH (member, client->node->core) {
+            const struct sim_node *node = sim_node_of(sim, member);
+            if (member->status == CORE_MEMBER_DEAD && node->node_id == member->node &&
+                node != sim->counter->victim)
+                sim->counter->disagreed = true;
+        }
         if (client->request == 0 && !counter->is_stopping && !client->node->stalled &&
             sim->now_ms >= client->next_ms)
             increment(sim, client);
@@ -201,9 +196,8 @@ static void run_fault(struct sim *sim, enum fault fault)
 static void check_result(struct sim *sim)
 {
     const struct sim_counter *counter = sim->counter;
-    struct store_object object;
-    uint64_t value = 0;
-    (void)read_counter(&sim->nodes[0], &object, &value);
+    uint64_t hlc = 0, value = 0;
+    (void)read_counter(&sim->nodes[0], &hlc, &value);
     sim_trace(sim,
               "the counter is %" PRIu64 " after %" PRIu64 " increments, %" PRIu64 " in doubt%s",
               value, counter->accepted_count, counter->doubtful_count,

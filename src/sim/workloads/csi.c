@@ -159,10 +159,9 @@ static bool all_pods_run(struct csi *csi)
 static bool is_pinned(struct csi *csi, const struct csi_volume *volume)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
-    struct store_object pv;
     (void)snprintf(key, sizeof(key), "persistentvolumes//%s", volume->name);
-    return core_object(sim_any_core(csi->sim, UINT32_MAX), key, &pv) &&
-           model_volume_pinned_node(KUBE_OF(persistent_volume, &pv), name) != 0;
+    const struct store_object *pv = core_get(sim_any_core(csi->sim, UINT32_MAX), key);
+    return pv != NULL && model_volume_pinned_node(KUBE_OF(persistent_volume, pv), name) != 0;
 }
 
 /* Also requires that no volume is attached where it is not used, or is pinned without need. */
@@ -199,13 +198,12 @@ static bool is_cleaned_up(struct csi *csi)
     csi->are_claims_deleted = true;
     for (size_t i = 0; i < CSI_VOLUMES_COUNT; i++) {
         char key[MODEL_KEY_TEXT_BYTES_MAX];
-        struct store_object object;
         struct sim_node *node = &csi->sim->nodes[0];
         (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s",
                        csi->volumes[i].claim);
-        if (core_object(node->core, csi->volumes[i].workload_key, &object))
+        if (core_get(node->core, csi->volumes[i].workload_key) != NULL)
             request_delete(csi->sim, node, csi->volumes[i].workload_key);
-        else if (core_object(node->core, key, &object))
+        else if (core_get(node->core, key) != NULL)
             request_delete(csi->sim, node, key);
         is_gone = is_gone && csi->volumes[i].name[0] == '\0';
     }

@@ -155,25 +155,18 @@ static bool is_leading(const struct csi *csi)
            csi->sim->nodes[csi->leader].core != NULL && !csi->sim->result->broken;
 }
 
-struct hiding {
-    struct csi *csi;
-    uint32_t node;
-};
-
-static bool hide_new_attachment(void *context, const struct store_object *object)
+static bool hide_new_attachment(struct csi *csi, uint32_t node, const struct store_object *object)
 {
-    const struct hiding *hiding = context;
-    struct sim *sim = hiding->csi->sim;
-    struct store_object known;
+    struct sim *sim = csi->sim;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (i != hiding->node && core_object(sim->nodes[i].core, object->key, &known))
+        if (i != node && core_get(sim->nodes[i].core, object->key) != NULL)
             return true;
-    if (object->version.node != sim->nodes[hiding->node].node_id || object->generation > 1)
+    if (object->version.node != sim->nodes[node].node_id || object->generation > 1)
         return true;
-    sim_trace(sim, "m%u is cut off with the sidecars, and %s", hiding->node, object->key);
-    sim->side[hiding->node] = 1;
-    hiding->csi->leader = hiding->node;
-    hiding->csi->hides_attachment = false;
+    sim_trace(sim, "m%u is cut off with the sidecars, and %s", node, object->key);
+    sim->side[node] = 1;
+    csi->leader = node;
+    csi->hides_attachment = false;
     return false;
 }
 
@@ -184,8 +177,9 @@ static bool csi_tick(struct csi *csi)
     const uint64_t end_ms = sim->now_ms + CSI_TICK_MS;
     while (csi->hides_attachment && sim->now_ms < end_ms && sim_run_until(sim, sim->now_ms + 1))
         for (uint32_t i = 0; i < sim->options.nodes && csi->hides_attachment; i++)
-            core_each_object(sim->nodes[i].core, "volumeattachments.storage.k8s.io/",
-                             hide_new_attachment, &(struct hiding){csi, i});
+            CORE_OBJECTS_FOREACH (object, sim->nodes[i].core, "volumeattachments.storage.k8s.io/")
+                if (!hide_new_attachment(csi, i, object))
+                    break;
     if (!sim_run_until(sim, end_ms))
         return false;
     elect_leader(csi);

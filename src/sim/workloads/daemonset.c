@@ -38,8 +38,7 @@ static void apply(struct sim *sim, struct sim_node *node, bool fast)
 void daemons_write(struct sim *sim, struct sim_node *node)
 {
     uint64_t choice = prng_below(&sim->daemon_prng, 12);
-    struct store_object object;
-    if (choice == 0 && core_object(node->core, KEY, &object)) {
+    if (choice == 0 && core_get(node->core, KEY) != NULL) {
         sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
         request_to_api(sim, node,
                        &(struct user_write){.verb = CORE_DELETE,
@@ -58,31 +57,30 @@ struct daemons {
     bool stale; /* A pod is not Ready, or has another UID or template. */
 };
 
-static bool note_pod(void *context, const struct wire_assignment *assignment)
+static void note_pod(struct daemons *daemons, const struct wire_assignment *assignment)
 {
-    struct daemons *daemons = context;
     if (!daemons_has(assignment))
-        return true;
+        return;
     for (uint32_t i = 0; i < daemons->sim->options.nodes; i++)
         daemons->counts[i] += daemons->sim->nodes[i].node_id == assignment->node;
     daemons->stale = daemons->stale || daemons->object == NULL || !assignment->ready ||
                      assignment->template_hash != daemons->spec.template_hash ||
                      memcmp(assignment->slot.workload_uid, daemons->object->uid,
                             sizeof(daemons->object->uid)) != 0;
-    return true;
 }
 
 static bool is_settled(struct sim *sim, uint32_t observer, const bool *wanted, char *reason)
 {
     struct daemons daemons = {.sim = sim};
     struct error error = ERROR_INIT;
-    struct store_object object;
     struct core *core = sim->nodes[observer].core;
-    if (core_object(core, KEY, &object)) {
-        ASSERT(model_workload_decode(object.body, &daemons.spec, &error) == 0);
-        daemons.object = &object;
+    const struct store_object *object = core_get(core, KEY);
+    if (object != NULL) {
+        ASSERT(model_workload_decode(object->body, &daemons.spec, &error) == 0);
+        daemons.object = object;
     }
-    core_each_assignment(core, note_pod, &daemons);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core))
+        note_pod(&daemons, assignment);
     bool settled = !daemons.stale;
     if (daemons.stale)
         (void)snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod according to m%u", KEY,
@@ -99,10 +97,10 @@ static bool is_settled(struct sim *sim, uint32_t observer, const bool *wanted, c
 
 bool daemons_settled(struct sim *sim, char *reason)
 {
-    struct store_object object;
+    const struct store_object *object = NULL;
     bool wanted[SIM_NODES_MAX] = {false};
-    json_auto_t *template = core_object(sim_any_core(sim, UINT32_MAX), KEY, &object)
-                                ? sim_template_parse(object.body)
+    json_auto_t *template = (object = core_get(sim_any_core(sim, UINT32_MAX), KEY)) != NULL
+                                ? sim_template_parse(object->body)
                                 : NULL;
     for (uint32_t i = 0; i < sim->options.nodes && template != NULL; i++)
         wanted[i] =

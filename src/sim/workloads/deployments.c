@@ -169,7 +169,7 @@ void users_update(struct sim *sim, size_t size_bytes)
 void users_submitting(struct sim *sim, struct sim_node *node, const struct core_request *request)
 {
     const uint32_t number = workload_of(sim, request);
-    struct store_object object;
+    const struct store_object *object = NULL;
     if (number == SIM_NO_WORKLOAD)
         return;
     MEM_GROW(sim->pending, sim->pending_count, sim->pending_capacity);
@@ -179,8 +179,8 @@ void users_submitting(struct sim *sim, struct sim_node *node, const struct core_
                              .incarnation = node->incarnation,
                              .workload = number,
                              .deletes = request->verb == CORE_DELETE};
-    if (request->verb == CORE_DELETE && core_object(node->core, request->key, &object))
-        durability_deleting(sim, number, object.uid);
+    if (request->verb == CORE_DELETE && (object = core_get(node->core, request->key)) != NULL)
+        durability_deleting(sim, number, object->uid);
 }
 
 void users_submitted(struct sim *sim, struct sim_node *node, const struct core_request *request)

@@ -126,10 +126,10 @@ static struct sim_pod *pick_rank(struct sim *sim, const struct sim_gang *gang,
 /* Returns the Job's status as a new reference, or NULL if the node does not have the Job. */
 static json_t *status_at(const struct sim_node *node, const struct sim_gang *gang)
 {
-    struct store_object object;
-    if (node->core == NULL || !core_object(node->core, gang->key, &object))
+    const struct store_object *object = NULL;
+    if (node->core == NULL || (object = core_get(node->core, gang->key)) == NULL)
         return NULL;
-    return core_workload_status(node->core, object.uid);
+    return core_workload_status(node->core, object->uid);
 }
 
 static bool is_complete_everywhere(struct sim *sim, const struct sim_gang *gang)

@@ -94,12 +94,6 @@ void jobs_create_pair(struct sim *sim, struct sim_node *node)
     create(sim, node, 3, 3, true, false);
 }
 
-static bool note_place(void *context, const struct wire_assignment *assignment)
-{
-    *(uint32_t *)context |= 1U << assignment->slot.ordinal;
-    return true;
-}
-
 /* Parses a list such as "0,2-3" into a bit mask. */
 static uint32_t indexes_of(const char *text)
 {
@@ -120,7 +114,9 @@ static void check_gang(struct sim *sim, const struct sim_node *node,
     uint32_t places = 0;
     json_t *status = core_workload_status(node->core, assignment->slot.workload_uid);
     const char *done = json_string_value(json_object_get(status, "completedIndexes"));
-    core_each_assignment_of(node->core, assignment->slot.workload_uid, note_place, &places);
+    STORE_ASSIGNMENTS_FOREACH (each, core_store(node->core),
+                               .workload_uid = assignment->slot.workload_uid)
+        places |= 1U << each->slot.ordinal;
     places |= indexes_of(done != NULL ? done : "");
     json_decref(status);
     if (places != (1U << size) - 1)
@@ -169,13 +165,11 @@ struct newest_job {
     uint64_t minute, minute_max;
 };
 
-static bool note_minute(void *context, const struct store_object *object)
+static void note_minute(struct newest_job *newest, const struct store_object *object)
 {
-    struct newest_job *newest = context;
     uint64_t minute = strtoull(object->key + strlen(CRONJOB_PREFIX), NULL, 10);
     if (minute > newest->minute && minute <= newest->minute_max)
         newest->minute = minute;
-    return true;
 }
 
 /* Returns true if the CronJob is on schedule. Uses the slowest wall clock, because other nodes may
@@ -192,11 +186,12 @@ static bool cronjob_settled(struct sim *sim, char *reason)
         const struct core *core = sim->nodes[i].core;
         uint64_t minute = (wall_ms - LATE_MS) / MINUTE_MS;
         struct newest_job newest = {.minute_max = minute + 60};
-        struct store_object object;
-        if (core == NULL || !core_object(core, CRONJOB_KEY, &object) ||
-            object.created_wall_ms / MINUTE_MS >= minute)
+        const struct store_object *object = NULL;
+        if (core == NULL || (object = core_get(core, CRONJOB_KEY)) == NULL ||
+            object->created_wall_ms / MINUTE_MS >= minute)
             continue;
-        core_each_object(core, CRONJOB_PREFIX, note_minute, &newest);
+        CORE_OBJECTS_FOREACH (each, core, CRONJOB_PREFIX)
+            note_minute(&newest, each);
         if (newest.minute >= minute)
             continue;
         (void)snprintf(reason, SIM_REASON_BYTES, "m%u has no Job of %s for minute %llu", i,
@@ -211,12 +206,13 @@ bool jobs_settled(struct sim *sim, char *reason)
     for (uint32_t i = 0; i < sim->jobs_count; i++)
         for (uint32_t k = 0; k < sim->options.nodes; k++) {
             struct core *core = sim->nodes[k].core;
-            struct store_object object;
+            const struct store_object *object = NULL;
             char key[64];
             if (!runs_settled(&sim->nodes[k], i, reason))
                 return false;
             (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", i);
-            if (core == NULL || !core_object(core, key, &object) || is_complete(core, object.uid))
+            if (core == NULL || (object = core_get(core, key)) == NULL ||
+                is_complete(core, object->uid))
                 continue;
             (void)snprintf(reason, SIM_REASON_BYTES, "%s is not complete according to m%u", key, k);
             return false;

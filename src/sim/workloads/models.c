@@ -165,14 +165,14 @@ static void report_route(struct sim *sim, struct sim_node *node, int model, bool
                                      .rejected_milli = 9000,
                                      .concurrent_milli = is_active,
                                      .is_early = is_early};
-    struct store_object service;
+    const struct store_object *service = NULL;
     char key[32];
     (void)snprintf(key, sizeof(key), "services/default/w%d", model);
-    if (node->core == NULL || !core_object(node->core, key, &service))
+    if (node->core == NULL || (service = core_get(node->core, key)) == NULL)
         return;
     if (is_early)
         rate.requests_milli = rate.rejected_milli = 0;
-    memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
+    memcpy(rate.object_uid, service->uid, sizeof(rate.object_uid));
     node_step(sim, node,
               &(struct event){.kind = EVENT_USAGE,
                               .usage = &(struct wire_usage){.rates = &rate, .rates_count = 1}});

@@ -59,10 +59,10 @@ static void report(struct sim *sim, struct sim_node *node, bool is_active, bool 
     struct wire_request_rate rate = {.concurrent_milli = is_active ? 1000 : 0,
                                      .is_early = is_early};
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
-    struct store_object service;
-    if (!core_object(node->core, SERVICE_KEY, &service))
+    const struct store_object *service = core_get(node->core, SERVICE_KEY);
+    if (service == NULL)
         return;
-    memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
+    memcpy(rate.object_uid, service->uid, sizeof(rate.object_uid));
     node_step(sim, node, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
 }
 

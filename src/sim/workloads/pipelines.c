@@ -30,16 +30,16 @@ void runs_write(struct sim *sim, struct sim_node *node, uint32_t number)
 bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)
 {
     struct model_key key;
-    struct store_object object;
+    const struct store_object *object = NULL;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text), KEY_PREFIX "%u", number);
-    if (node->core == NULL || !core_object(node->core, text, &object) ||
+    if (node->core == NULL || (object = core_get(node->core, text)) == NULL ||
         !model_key_parse(text, &key))
         return true;
-    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, object.uid);
+    model_progress_key(&key, MODEL_KIND_PIPELINERUNPROGRESS, object->uid);
     json_t *json = NULL;
-    if (core_object(node->core, model_key_format(&key, text), &object))
-        json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    if ((object = core_get(node->core, model_key_format(&key, text))) != NULL)
+        json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
     bool succeeded = strcmp(field_text(json, "status.phase"), "Succeeded") == 0;
     json_decref(json);
     if (!succeeded)

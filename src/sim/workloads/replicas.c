@@ -79,11 +79,12 @@ void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume,
 
 static void create_all(struct sim *sim, struct sim_node *node)
 {
-    struct store_object claim;
+    const struct store_object *claim = NULL;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
         replicas_apply_claim(sim, node, volume, 1, true);
-        if (requests_await(sim) && core_object(node->core, replicas_claim_keys[volume], &claim))
-            memcpy(sim->replicas->uids[volume], claim.uid, sizeof(claim.uid));
+        if (requests_await(sim) &&
+            (claim = core_get(node->core, replicas_claim_keys[volume])) != NULL)
+            memcpy(sim->replicas->uids[volume], claim->uid, sizeof(claim->uid));
     }
     (void)replicas_run_for(sim,
                            3000); /* Otherwise the StatefulSet might create a PVC of its own. */

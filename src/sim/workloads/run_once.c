@@ -99,19 +99,14 @@ static void create_job(struct sim *sim, struct sim_node *node)
     request_write(sim, node, CORE_CREATE, key, text);
 }
 
-static bool name_running_pod(void *context, const struct wire_assignment *assignment)
-{
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING)
-        buf_printf(context, "pods/default/%.*s", (int)assignment->pod_name.size_bytes,
-                   (const char *)assignment->pod_name.data);
-    return assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING;
-}
-
 static bool find_job(const struct sim_node *node, uint32_t number, struct store_object *ret_object)
 {
     char key[64];
     (void)snprintf(key, sizeof(key), JOB_PREFIX "%u", number);
-    return node->core != NULL && core_object(node->core, key, ret_object);
+    const struct store_object *object = node->core != NULL ? core_get(node->core, key) : NULL;
+    if (object != NULL)
+        *ret_object = *object;
+    return object != NULL;
 }
 
 /* Deletes a running pod of the newest Job, if it has one. */
@@ -120,7 +115,13 @@ static void delete_job_pod(struct sim *sim, struct sim_node *node)
     struct store_object job;
     struct buf key = BUF_INIT;
     if (sim->once->jobs_count > 0 && find_job(node, sim->once->jobs_count - 1, &job))
-        core_each_assignment_of(node->core, job.uid, name_running_pod, &key);
+        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(node->core), .workload_uid = job.uid) {
+            if (assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING)
+                buf_printf(&key, "pods/default/%.*s", (int)assignment->pod_name.size_bytes,
+                           (const char *)assignment->pod_name.data);
+            if (assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING)
+                break;
+        }
     if (key.size_bytes > 0)
         request_delete(sim, node, buf_text(&key));
     buf_fini(&key);
@@ -130,7 +131,10 @@ static bool find_pod(const struct sim_node *node, uint32_t number, struct store_
 {
     char key[64];
     (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
-    return node->core != NULL && core_object(node->core, key, ret_object);
+    const struct store_object *object = node->core != NULL ? core_get(node->core, key) : NULL;
+    if (object != NULL)
+        *ret_object = *object;
+    return object != NULL;
 }
 
 void once_write(struct sim *sim)
@@ -247,7 +251,6 @@ static bool job_has_ended(struct sim_node *node, uint32_t number)
 
 static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
 {
-    struct store_object object;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (uint32_t number = 0; number < sim->once->pods_count; number++)
             if (sim->nodes[i].core == NULL || !once_has_ended(&sim->nodes[i], number, NULL)) {
@@ -267,7 +270,7 @@ static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
     (void)snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob no longer runs");
     /* Accept a stalled CronJob if disks were lost, because the voters may lack a majority. */
     return sim->once->run_started_ms > since_ms || durability_lost_disks(sim) ||
-           !core_object(sim->nodes[0].core, CRONJOB_KEY, &object);
+           core_get(sim->nodes[0].core, CRONJOB_KEY) == NULL;
 }
 
 void once_settle(struct sim *sim)

@@ -74,58 +74,44 @@ void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
                           (const char *)assignment->pod_name.data, i);
 }
 
-struct members {
-    const struct store_object *object; /* The StatefulSet, or NULL. */
-    struct model_workload spec;
-    uint32_t counts[MEMBERS_MAX];
-    /* Describes a pod that is outdated, not Ready or unwanted; "" if there is none. */
-    char stale[SIM_REASON_BYTES / 2];
-};
-
-static bool note_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct members *members = context;
-    if (!statefulset_has(assignment))
-        return true;
-    bool wanted = members->object != NULL && assignment->slot.ordinal < members->spec.replicas &&
-                  memcmp(assignment->slot.workload_uid, members->object->uid,
-                         sizeof(members->object->uid)) == 0;
-    if (wanted)
-        members->counts[assignment->slot.ordinal]++;
-    if (wanted && assignment->ready && assignment->template_hash == members->spec.template_hash)
-        return true;
-    (void)snprintf(members->stale, sizeof(members->stale), "%.*s on %016llx is %s, %s: %.*s",
-                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
-                   (unsigned long long)assignment->node,
-                   wire_assignment_state_name(assignment->state),
-                   !wanted             ? "unwanted"
-                   : assignment->ready ? "old"
-                                       : "not Ready",
-                   (int)assignment->message.size_bytes, (const char *)assignment->message.data);
-    return true;
-}
-
 static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
 {
-    struct members members = {.object = NULL};
+    struct model_workload spec = {0};
+    uint32_t counts[MEMBERS_MAX] = {0};
+    char stale[SIM_REASON_BYTES / 2] = {0};
     struct error error = ERROR_INIT;
-    struct store_object object;
     struct core *core = sim->nodes[observer].core;
-    if (core_object(core, KEY, &object)) {
-        ASSERT(model_workload_decode(object.body, &members.spec, &error) == 0);
-        members.object = &object;
+    const struct store_object *object = core_get(core, KEY);
+    if (object != NULL)
+        ASSERT(model_workload_decode(object->body, &spec, &error) == 0);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(core)) {
+        if (!statefulset_has(assignment))
+            continue;
+        bool wanted = object != NULL && assignment->slot.ordinal < spec.replicas &&
+                      memcmp(assignment->slot.workload_uid, object->uid, sizeof(object->uid)) == 0;
+        if (wanted)
+            counts[assignment->slot.ordinal]++;
+        if (wanted && assignment->ready && assignment->template_hash == spec.template_hash)
+            continue;
+        (void)snprintf(
+            stale, sizeof(stale), "%.*s on %016llx is %s, %s: %.*s",
+            (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data,
+            (unsigned long long)assignment->node, wire_assignment_state_name(assignment->state),
+            !wanted             ? "unwanted"
+            : assignment->ready ? "old"
+                                : "not Ready",
+            (int)assignment->message.size_bytes, (const char *)assignment->message.data);
     }
-    core_each_assignment(core, note_pod, &members);
-    bool settled = members.stale[0] == '\0';
+    bool settled = stale[0] == '\0';
     if (!settled)
-        (void)snprintf(reason, SIM_REASON_BYTES, "according to m%u, %s", observer, members.stale);
-    for (uint32_t i = 0; i < members.spec.replicas && settled; i++) {
-        settled = members.counts[i] == 1;
+        (void)snprintf(reason, SIM_REASON_BYTES, "according to m%u, %s", observer, stale);
+    for (uint32_t i = 0; i < spec.replicas && settled; i++) {
+        settled = counts[i] == 1;
         if (!settled)
             (void)snprintf(reason, SIM_REASON_BYTES, "s-%u has %u pods according to m%u", i,
-                           members.counts[i], observer);
+                           counts[i], observer);
     }
-    model_workload_fini(&members.spec);
+    model_workload_fini(&spec);
     return settled;
 }
 

@@ -141,27 +141,27 @@ void volumes_delete_all(struct sim *sim, struct sim_node *node)
 void volumes_pod_started(struct sim *sim, const struct sim_node *node,
                          const struct wire_assignment *assignment)
 {
-    struct store_object object;
     char key[64];
-    if (!core_object(node->core, pvc_key(assignment, key), &object)) {
+    const struct store_object *object = core_get(node->core, pvc_key(assignment, key));
+    if (object == NULL) {
         sim_break(sim, "invariant 23: m%u starts a pod whose PVC it does not know", node->index);
         return;
     }
     for (size_t i = 0; i < sim->volumes_count; i++) {
         struct sim_volume *volume = &sim->volumes[i];
-        if (memcmp(volume->pvc_uid, object.uid, sizeof(object.uid)) != 0)
+        if (memcmp(volume->pvc_uid, object->uid, sizeof(object->uid)) != 0)
             continue;
         if (volume->node_id != node->node_id)
             sim_break(
                 sim,
                 "invariant 23: m%u starts a pod whose PVC %02x%02x has its data on node %016llx",
-                node->index, object.uid[0], object.uid[1], (unsigned long long)volume->node_id);
+                node->index, object->uid[0], object->uid[1], (unsigned long long)volume->node_id);
         return;
     }
     MEM_GROW(sim->volumes, sim->volumes_count, sim->volumes_capacity);
     struct sim_volume *volume = &sim->volumes[sim->volumes_count++];
     (void)snprintf(volume->pvc_key, sizeof(volume->pvc_key), "%s", key);
-    memcpy(volume->pvc_uid, object.uid, sizeof(object.uid));
+    memcpy(volume->pvc_uid, object->uid, sizeof(object->uid));
     volume->node_id = node->node_id;
 }
 
@@ -183,18 +183,16 @@ static bool had_data(const struct sim *sim, const char *pvc_key, uint64_t node)
     return false;
 }
 
-static bool note_pod(void *context, const struct wire_assignment *assignment)
+static void note_pod(struct tally *tally, const struct wire_assignment *assignment)
 {
-    struct tally *tally = context;
     char key[64];
     if (!volumes_has(assignment) || strcmp(pvc_key(assignment, key), tally->pvc_key) != 0)
-        return true;
+        return;
     tally->there += assignment->node == tally->node;
     tally->elsewhere += assignment->node != tally->node;
     tally->earlier +=
         assignment->node != tally->node && had_data(tally->sim, key, assignment->node);
     tally->idle += !assignment->ready;
-    return true;
 }
 
 /* Returns true if the PVC's pods run on the node that has its data. If `replaced` is set, also
@@ -203,19 +201,22 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
                        bool replaced, char *reason)
 {
     struct core *core = sim->nodes[observer].core;
-    struct store_object assignment, object;
+    const struct store_object *object = NULL;
     struct model_binding binding = {.node = 0};
     struct tally tally = {.sim = sim, .pvc_key = key};
     char binding_key[MODEL_KEY_TEXT_BYTES_MAX];
-    bool exists = core_object(core, key, &assignment);
-    bool bound = exists && model_binding_key(key, assignment.uid, binding_key) &&
-                 core_object(core, binding_key, &object) && MODEL_BINDING_OF(&object, &binding);
+    const struct store_object *assignment = core_get(core, key);
+    bool exists = assignment != NULL;
+    bool bound = exists && model_binding_key(key, assignment->uid, binding_key) &&
+                 (object = core_get(core, binding_key)) != NULL &&
+                 MODEL_BINDING_OF(object, &binding);
     bool node_alive = false; /* False if the bound node lost its disk, and with it its ID. */
     tally.node = binding.node;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         node_alive =
             node_alive || (sim->nodes[i].core != NULL && sim->nodes[i].node_id == binding.node);
-    core_each_assignment(core, note_pod, &tally);
+    STORE_ASSIGNMENTS_FOREACH (each, core_store(core))
+        note_pod(&tally, each);
     /* Accept an unbound PVC if disks were lost, because the voters may lack a majority. */
     if (!bound && durability_lost_disks(sim))
         return true;
@@ -239,20 +240,20 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
 
 static bool is_being_deleted(const struct core *core, const char *key)
 {
-    struct store_object object;
-    return core_object(core, key, &object) && model_deletion_of(object.body).marked;
+    const struct store_object *object = core_get(core, key);
+    return object != NULL && model_deletion_of(object->body).marked;
 }
 
 static bool set_is_settled(struct sim *sim, uint32_t observer, char *reason)
 {
-    struct store_object set;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     char key[64];
     bool settled = true;
-    if (!core_object(sim->nodes[observer].core, SET_KEY, &set))
+    const struct store_object *set = core_get(sim->nodes[observer].core, SET_KEY);
+    if (set == NULL)
         return true;
-    ASSERT(model_workload_decode(set.body, &spec, &error) == 0);
+    ASSERT(model_workload_decode(set->body, &spec, &error) == 0);
     for (uint32_t i = 0; i < spec.replicas && settled; i++) {
         (void)snprintf(key, sizeof(key), SET_PVC "%u", i);
         /* The Deployment cannot replace its pods while its PVC is being deleted. Once their
@@ -270,12 +271,12 @@ bool volumes_settled(struct sim *sim, char *reason)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct core *core = sim->nodes[i].core;
-        struct store_object object;
         if (core == NULL)
             continue;
         /* Skip the check if the PVC was deleted, because it then gets no new pods. */
-        bool wanted = core_object(core, KEY, &object) && core_object(core, PVC_KEY, &object) &&
-                      !model_deletion_of(object.body).marked;
+        const struct store_object *object = core_get(core, KEY);
+        bool wanted = object != NULL && (object = core_get(core, PVC_KEY)) != NULL &&
+                      !model_deletion_of(object->body).marked;
         if (wanted && !is_settled(sim, i, PVC_KEY, PODS_COUNT, false, reason))
             return false;
         if (!set_is_settled(sim, i, reason))

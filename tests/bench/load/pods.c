@@ -92,19 +92,18 @@ static void adopt_one(struct agent *agent, const struct wire_assignment *of_all,
 /* Returns false if the Deployment has not arrived yet. */
 static bool adopt_all_of(struct agent *agent, unsigned number)
 {
-    struct store_object object;
     struct model_workload spec;
     struct error error = ERROR_INIT;
     char key[64];
     (void)snprintf(key, sizeof(key), KEY_FORMAT, number);
-    if (!core_object(agent->core, key, &object) ||
-        model_workload_decode(object.body, &spec, &error) < 0)
+    const struct store_object *object = core_get(agent->core, key);
+    if (object == NULL || model_workload_decode(object->body, &spec, &error) < 0)
         return false;
     struct wire_assignment assignment = {
         .node = agent->identity.id,
         .node_generation = agent->generation,
         .seq = 1, /* The store assigns the real sequence. */
-        .object_generation = object.version.hlc,
+        .object_generation = object->version.hlc,
         .template_hash = spec.template_hash,
         .created_wall_ms = agent_now().wall_ms,
         .workload_key = bytes_of(key),
@@ -114,7 +113,7 @@ static bool adopt_all_of(struct agent *agent, unsigned number)
                      .memory_bytes = spec.requests.memory_bytes,
                      .pods = 1},
     };
-    memcpy(assignment.slot.workload_uid, object.uid, sizeof(assignment.slot.workload_uid));
+    memcpy(assignment.slot.workload_uid, object->uid, sizeof(assignment.slot.workload_uid));
     for (uint32_t ordinal = 0; ordinal < spec.replicas; ordinal++)
         adopt_one(agent, &assignment, spec.name, ordinal);
     model_workload_fini(&spec);

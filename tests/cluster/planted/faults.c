@@ -102,7 +102,6 @@ struct podspec *__wrap_podspec_new(struct bytes body, struct error *error)
 /* Crashes without an attributable object, so that only safe mode helps. */
 void __wrap_usage_open(struct agent *agent)
 {
-    struct store_object object;
-    ASSERT(!core_object(agent->core, "configmaps/default/planted-unattributed", &object));
+    ASSERT(core_get(agent->core, "configmaps/default/planted-unattributed") == NULL);
     __real_usage_open(agent);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/bytes.h"
 #include "client.h"
 
@@ -103,11 +104,10 @@ END_TEST
 
 START_TEST(the_url_is_stored_sealed)
 {
-    struct store_object object;
     again("PUT", ALERTS "/Not.A.Label", GENERIC, 422);
     again("PUT", HOOK, GENERIC, 200);
     EXPECT_HAS(response.text, "\"origin\":\"https://chat.example\"");
-    ck_assert(core_object(rig.core, "alerts.shoal.dev//receiver.hook", &object));
+    struct store_object object = existing_object(rig.core, "alerts.shoal.dev//receiver.hook");
     ck_assert(bytes_have_prefix(object.body, "{\"data\":{\"url\":\"!"));
     again("POST", HOOK "/test", NULL, 200);
     EXPECT_HAS(buf_text(&posted), SECRET " {");

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
@@ -208,8 +209,7 @@ END_TEST
 
 static int64_t stored_replicas(void)
 {
-    struct store_object object;
-    ck_assert(core_object(rig.core, "deployments.apps/default/a", &object));
+    struct store_object object = existing_object(rig.core, "deployments.apps/default/a");
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     const int64_t replicas = field_number(json, "spec.replicas", -1);
     ck_assert_ptr_null(field_at(json, "metadata.annotations"));

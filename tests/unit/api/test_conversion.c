@@ -341,7 +341,6 @@ END_TEST
 
 START_TEST(nothing_is_kept_from_deletion_by_a_dead_webhook)
 {
-    struct store_object object;
     POST("/api/v1/namespaces", 201, "{metadata: {name: lab}}");
     POST("/apis/example.com/v1/namespaces/lab/widgets", 201, "{metadata: {name: a}}");
     POST(V1, 201, "{metadata: {name: a}}");
@@ -362,7 +361,7 @@ START_TEST(nothing_is_kept_from_deletion_by_a_dead_webhook)
     DELETE(DEFINITION);
     settle();
     GET(DEFINITION, 404);
-    ck_assert(!core_object(rig.core, "custom:Widget.example.com/default/c", &object));
+    ck_assert(core_get(rig.core, "custom:Widget.example.com/default/c") == NULL);
 }
 END_TEST
 

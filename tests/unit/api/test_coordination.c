@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/memory.h"
 #include "client.h"
 #include "events/events_internal.h"
@@ -588,17 +589,16 @@ END_TEST
 
 START_TEST(an_object_survives_if_its_node_missed_the_recreation_of_its_definition)
 {
-    struct store_object before, after;
     define_unseen();
     expect("GET", url, "", "", 200);
     run(500);
-    ck_assert(core_object(rig.core, key, &before));
+    struct store_object before = existing_object(rig.core, key);
     request_unseen(CORE_DELETE, key, "");
     request_unseen(CORE_REPLACE, key, definition); /* Removes the finalizer. */
     request_unseen(CORE_CREATE, key, definition);
     expect("POST", url, JSON, "{metadata: {name: new}}", 201);
     run(8000);
-    ck_assert(core_object(rig.core, key, &after));
+    struct store_object after = existing_object(rig.core, key);
     ck_assert_mem_ne(before.uid, after.uid, sizeof(after.uid));
     expect("GET", url, "", "", 200);
     ck_assert_ptr_nonnull(strstr(response.text, "\"new\""));

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/base64.h"
 #include "base/json_list.h"
 #include "client.h"
@@ -137,9 +138,8 @@ END_TEST
 static void copy_credential(const char *name, struct buf *body)
 {
     char key[100];
-    struct store_object object;
     (void)snprintf(key, sizeof(key), "accesses.shoal.dev//%s", name);
-    ck_assert(core_object(rig.core, key, &object));
+    struct store_object object = existing_object(rig.core, key);
     buf_append(body, object.body.data, object.body.size_bytes);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "api_internal.h"
 #include "client.h"
 
@@ -51,9 +52,8 @@ static void give(const char *name, const char *role, const char *namespace_name,
  */
 static void save_and_revoke(char token[65], struct buf *saved)
 {
-    struct store_object object;
     give("alice", "view", "", token);
-    ck_assert(core_object(rig.core, "accesses.shoal.dev//alice", &object));
+    struct store_object object = existing_object(rig.core, "accesses.shoal.dev//alice");
     buf_printf(saved, "{\"value\":%.*s", (int)object.body.size_bytes,
                (const char *)object.body.data);
     again("DELETE", ACCESS "/alice", NULL, 200);
@@ -101,7 +101,9 @@ START_TEST(a_revocation_holds_in_a_cluster_that_is_restored_from_this_one)
     buf_auto_t saved = BUF_INIT, url = BUF_INIT;
     save_and_revoke(token, &saved);
     expect_restore(&saved, OTHER_CLUSTER, "restored");
-    core_each_object(rig.core, RECORD_PREFIX, note_record, &url);
+    CORE_OBJECTS_FOREACH (record, rig.core, RECORD_PREFIX)
+        if (!note_record(&url, record))
+            break;
     response_free(&response);
     rig_fini(&rig);
     rig_init(&rig);
@@ -119,7 +121,9 @@ START_TEST(a_revocation_holds_against_a_cluster_that_was_restored_from_this_one)
     save_and_revoke(token, &saved);
     rig.api->host.cluster_id = "ffffffffffffffffffffffffffffffff";
     expect_restore(&saved, "\"cluster\":\"01234567\"", "restored");
-    core_each_object(rig.core, RECORD_PREFIX, note_record, &url);
+    CORE_OBJECTS_FOREACH (record, rig.core, RECORD_PREFIX)
+        if (!note_record(&url, record))
+            break;
     response_free(&response);
     rig_fini(&rig);
     rig_init(&rig); /* The first cluster again. */
@@ -142,9 +146,11 @@ START_TEST(a_restored_credential_is_never_stored_without_its_record)
     rig_connect_as(&rig, &connection, RIG_LOCAL);
     rig_put(&connection, text.data, text.size_bytes);
     rig_turn(&rig, 10);
-    core_each_object(rig.core, RECORD_PREFIX, note_record, &url);
+    CORE_OBJECTS_FOREACH (record, rig.core, RECORD_PREFIX)
+        if (!note_record(&url, record))
+            break;
     ck_assert_uint_gt(url.size_bytes, 0);
-    ck_assert(!core_object(rig.core, "accesses.shoal.dev//alice", &(struct store_object){0}));
+    ck_assert(core_get(rig.core, "accesses.shoal.dev//alice") == NULL);
     rig.disk_is_slow = false;
     rig_hang_up(&connection);
     rig_turn(&rig, 10);

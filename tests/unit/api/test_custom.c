@@ -92,8 +92,7 @@ static void settle(void)
 
 static bool is_stored(const char *key)
 {
-    struct store_object object;
-    return core_object(rig.core, key, &object);
+    return core_get(rig.core, key) != NULL;
 }
 
 static int64_t number(const char *path)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "watcher.h"
@@ -25,10 +26,9 @@ static void request(const char *method, const char *url, const char *body, int s
 
 static void record_version(struct buf *out)
 {
-    struct store_object stored;
     struct wire_object object;
     rig_turn(&rig, 100);
-    ck_assert(core_object(rig.core, KEY, &stored));
+    struct store_object stored = existing_object(rig.core, KEY);
     wire_object_init(&object);
     object.key = bytes_of_string(KEY);
     object.version = (struct wire_version){.hlc = stored.version.hlc, .node = PEER_NODE};
@@ -52,10 +52,9 @@ static void record_duplicates(struct wire_assignment assignment)
     wire_put_assignment(&duplicates, &assignment);
 }
 
-static bool record_pod(void *context, const struct wire_assignment *stored)
+static bool record_pod(const struct wire_assignment *stored)
 {
     struct wire_assignment assignment = *stored;
-    (void)context;
     assignment.node = PEER_NODE;
     assignment.node_generation = 1;
     wire_put_assignment(&started, &assignment);
@@ -119,7 +118,9 @@ static void setup(void)
     record_version(&versions[0]);
     request("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 1), 200);
     record_version(&versions[1]);
-    core_each_assignment(rig.core, record_pod, NULL);
+    STORE_ASSIGNMENTS_FOREACH (stored, core_store(rig.core))
+        if (!record_pod(stored))
+            break;
     request("PUT", DEPLOYMENTS "/web", first, 200);
     record_version(&versions[2]);
     rig_fini(&rig);
@@ -273,13 +274,12 @@ START_TEST(the_lost_pod_of_a_statefulset_terminates_for_longer)
 {
     static const char key[] = "statefulsets.apps/default/s";
     struct core_member peer = {.evictable = false};
-    struct store_object set;
     struct wire_assignment pod;
     buf_auto_t record = BUF_INIT;
     rig_store(&rig, key,
               "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\","
               "\"metadata\":{\"name\":\"s\",\"namespace\":\"default\"},\"spec\":{\"replicas\":0}}");
-    ck_assert(core_object(rig.core, key, &set));
+    struct store_object set = existing_object(rig.core, key);
     wire_assignment_init(&pod);
     memcpy(pod.slot.workload_uid, set.uid, sizeof(set.uid));
     pod.node = PEER_NODE;

@@ -203,20 +203,20 @@ START_TEST(a_secret_keeps_the_version_of_its_last_change)
 {
     static const char key[] = "secrets/default/s", url[] = "/api/v1/namespaces/default/secrets/s";
     static const char body[] = "{\"metadata\":{\"name\":\"s\"},\"data\":{\"k\":\"AAAA\"}}";
-    struct store_object stored;
     struct model_reseal change;
     again("POST", "/api/v1/namespaces/default/secrets", body, 201);
-    ck_assert(core_object(rig.core, key, &stored));
-    const uint64_t written_hlc = stored.version.hlc;
+    const struct store_object *stored = core_get(rig.core, key);
+    ck_assert(stored != NULL);
+    const uint64_t written_hlc = stored->version.hlc;
     for (int i = 0; i < 2; i++) {
-        const uint64_t before_hlc = stored.version.hlc;
+        const uint64_t before_hlc = stored->version.hlc;
         rig.data_key++;
         again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
         again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
         again("PUT", url, body, 200); /* It changes nothing. */
         ck_assert_ptr_null(json_object_get(response.json, "shoal"));
-        ck_assert(core_object(rig.core, key, &stored) && stored.version.hlc > before_hlc);
-        ck_assert(model_reseal_read(stored.body, &change) && change.hlc == written_hlc);
+        ck_assert((stored = core_get(rig.core, key)) != NULL && stored->version.hlc > before_hlc);
+        ck_assert(model_reseal_read(stored->body, &change) && change.hlc == written_hlc);
     }
     response_free(&response);
     ask(&rig, "PATCH", "/api/v1/namespaces/default/secrets/s?fieldManager=m&fieldValidation=Strict",
@@ -224,7 +224,8 @@ START_TEST(a_secret_keeps_the_version_of_its_last_change)
         "{apiVersion: v1, kind: Secret, metadata: {name: s}, data: {other: BBBB}}", &response);
     ck_assert_msg(response.status == 200 && strstr(response.head, "Warning") == NULL, "%s%s",
                   response.head, response.text);
-    ck_assert(core_object(rig.core, key, &stored) && !model_reseal_read(stored.body, &change));
+    ck_assert((stored = core_get(rig.core, key)) != NULL &&
+              !model_reseal_read(stored->body, &change));
 }
 END_TEST
 

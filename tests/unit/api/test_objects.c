@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "../core/existing_object.h"
 #include "base/memory.h"
 #include "client.h"
 
@@ -289,13 +290,6 @@ START_TEST(a_watch_reports_changes)
 }
 END_TEST
 
-static bool name_pod(void *context, const struct wire_assignment *claim)
-{
-    buf_printf(context, "/api/v1/namespaces/default/pods/%.*s", (int)claim->pod_name.size_bytes,
-               (const char *)claim->pod_name.data);
-    return false;
-}
-
 /* Deleting a pod does not write its Deployment, but changes its status. Fails if the watch checks
  * only objects that were written. */
 START_TEST(a_watch_reports_status_changes_caused_by_pods)
@@ -304,7 +298,11 @@ START_TEST(a_watch_reports_status_changes_caused_by_pods)
     struct buf pod = BUF_INIT;
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     rig_turn(&rig, 3000);
-    core_each_assignment(rig.core, name_pod, &pod);
+    STORE_ASSIGNMENTS_FOREACH (claim, core_store(rig.core)) {
+        buf_printf(&pod, "/api/v1/namespaces/default/pods/%.*s", (int)claim->pod_name.size_bytes,
+                   (const char *)claim->pod_name.data);
+        break;
+    }
     begin_watch(&watch, DEPLOYMENTS);
     ck_assert_ptr_nonnull(strstr(buf_text(&watch.output), "\"readyReplicas\":1"));
     ck_assert_uint_eq(events_of(&watch, "MODIFIED"), 0);
@@ -384,11 +382,10 @@ START_TEST(diagnostics_report_a_lost_conflict)
 {
     static const char key[] = "namespaces//n1", body[] = "{\"metadata\":{\"name\":\"n1\"}}";
     struct rig_connection reader;
-    struct store_object object;
     struct wire_object lost;
     struct buf payload = BUF_INIT;
     make_namespace(1, "first");
-    ck_assert(core_object(rig.core, key, &object));
+    struct store_object object = existing_object(rig.core, key);
     wire_object_init(&lost);
     lost.key = (struct bytes){(const uint8_t *)key, strlen(key)};
     lost.version = (struct wire_version){.hlc = object.version.hlc + 1, .node = 0x22};

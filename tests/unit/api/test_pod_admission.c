@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "client.h"
@@ -711,8 +712,7 @@ START_TEST(a_client_cannot_mark_a_workload_as_mutated)
 {
     POST(DEPLOYMENTS, WORKLOAD(SELECTOR, ""));
     call("PATCH", DEPLOYMENTS "/w?fieldValidation=Ignore", 200, "{'shoal':{'template':'2a'}}");
-    struct store_object object;
-    ck_assert(core_object(rig.core, "deployments.apps/default/w", &object));
+    struct store_object object = existing_object(rig.core, "deployments.apps/default/w");
     ck_assert_ptr_null(memmem(object.body.data, object.body.size_bytes, "\"2a\"", 4));
 }
 END_TEST

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/mirror.h"
@@ -279,17 +280,11 @@ START_TEST(a_finalizer_keeps_the_final_status)
 }
 END_TEST
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 static size_t records_count(void)
 {
     size_t count = 0;
-    core_each_object(rig.core, "status/", count_object, &count);
+    CORE_OBJECTS_FOREACH (object, rig.core, "status/")
+        ++count;
     return count;
 }
 
@@ -501,7 +496,6 @@ END_TEST
 START_TEST(an_intent_does_not_hide_the_end_of_a_run_once_pod)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object pod;
     given_running(DEPLOYED);
     again("POST", PODS,
           "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"restartPolicy\":\"Never\",\"nodeSelector\":"
@@ -510,7 +504,7 @@ START_TEST(an_intent_does_not_hide_the_end_of_a_run_once_pod)
     (void)snprintf(key, sizeof(key), "jobprogresses.shoal.dev/default/p.%s",
                    at(&response, "metadata.uid"));
     given_pod_on_peer();
-    ck_assert(core_object(rig.core, "pods/default/p", &pod));
+    struct store_object pod = existing_object(rig.core, "pods/default/p");
     memcpy(remote.slot.workload_uid, pod.uid, sizeof(pod.uid));
     remote.object_generation = pod.version.hlc;
     remote.workload_key = bytes_of_string("pods/default/p");
@@ -520,7 +514,7 @@ START_TEST(an_intent_does_not_hide_the_end_of_a_run_once_pod)
               "{\"step\":9,\"incarnation\":9999999999999,\"holder\":\"0000000000000022\","
               "\"status\":{\"phase\":\"Failed\","
               "\"reason\":\"ContainerStatusUnknown\"}}");
-    ck_assert(core_object(rig.core, key, &pod));
+    pod = existing_object(rig.core, key);
     again("GET", PODS "/p", NULL, 200);
     ck_assert_str_eq(at(&response, "status.phase"), "Failed");
 }
@@ -581,7 +575,7 @@ START_TEST(the_deletion_of_a_hidden_mirror_is_no_event)
                                                 .verb = CORE_DELETE,
                                                 .key = "pods/default/" PEER_POD}});
     rig_turn(&rig, 1);
-    ck_assert(!core_object(rig.core, "pods/default/" PEER_POD, &(struct store_object){.key = NULL}));
+    ck_assert(core_get(rig.core, "pods/default/" PEER_POD) == NULL);
     ck_assert_uint_eq(events_count(PEER_POD), 0);
 }
 END_TEST

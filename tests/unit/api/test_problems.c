@@ -453,16 +453,13 @@ START_TEST(a_running_pod_whose_volume_is_gone_or_replaced_is_reported)
 }
 END_TEST
 
-static bool copy_pod_uid(void *uid, const struct wire_assignment *assignment)
-{
-    memcpy(uid, assignment->pod_uid, sizeof(assignment->pod_uid));
-    return false;
-}
-
 static void report_use(struct pod_use use)
 {
     rig_turn(&rig, 6000);
-    core_each_assignment(rig.core, copy_pod_uid, use.pod_uid);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(rig.core)) {
+        memcpy(use.pod_uid, assignment->pod_uid, sizeof(assignment->pod_uid));
+        break;
+    }
     rig_event(&rig, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "shoal/quarantine.h"
@@ -64,8 +65,7 @@ static const char *quarantine_version(const char *key, struct wire_version versi
 
 static const char *quarantine(const char *key)
 {
-    struct store_object object;
-    ck_assert(core_object(rig.core, key, &object));
+    struct store_object object = existing_object(rig.core, key);
     return quarantine_version(key, object.version);
 }
 

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/base64.h"
 #include "base/memory.h"
 #include "client.h"
@@ -49,8 +50,7 @@ static const char *applied(void)
 
 static void expect_sealed(void)
 {
-    struct store_object object;
-    ck_assert(core_object(rig.core, "secrets/default/db", &object));
+    struct store_object object = existing_object(rig.core, "secrets/default/db");
     ck_assert_ptr_null(memmem(object.body.data, object.body.size_bytes, VALUE, strlen(VALUE)));
     ck_assert_ptr_nonnull(memmem(object.body.data, object.body.size_bytes, "password", 8));
 }

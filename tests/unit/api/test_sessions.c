@@ -185,13 +185,6 @@ START_TEST(a_session_ends_with_its_authority_key)
 }
 END_TEST
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 START_TEST(logins_replace_the_oldest_session_of_their_user)
 {
     char latest[TOKEN_BYTES];
@@ -201,7 +194,8 @@ START_TEST(logins_replace_the_oldest_session_of_their_user)
         let_pass(2000);
         log_in(credential, SESSION, latest);
     }
-    core_each_object(rig.core, "sessions.shoal.dev/", count_object, &slots_count);
+    CORE_OBJECTS_FOREACH (object, rig.core, "sessions.shoal.dev/")
+        ++slots_count;
     ck_assert_uint_eq(slots_count, 8);
 }
 END_TEST

@@ -67,17 +67,11 @@ static uint64_t revision(void)
     return strtoull(at(&response, "metadata.resourceVersion"), NULL, 10);
 }
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 static size_t stored_count(void)
 {
     size_t count = 0;
-    core_each_object(rig.core, MODEL_STATUS_PREFIX, count_object, &count);
+    CORE_OBJECTS_FOREACH (object, rig.core, MODEL_STATUS_PREFIX)
+        ++count;
     return count;
 }
 

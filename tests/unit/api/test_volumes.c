@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "api/adopt.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
@@ -112,8 +113,7 @@ static void pass(int seconds)
 
 static const struct model_binding *look(void)
 {
-    struct store_object claim;
-    ck_assert(core_object(rig.core, CLAIM_KEY, &claim));
+    struct store_object claim = existing_object(rig.core, CLAIM_KEY);
     ck_assert(binding_find(rig.api, &claim, &known));
     return &known;
 }
@@ -172,9 +172,8 @@ static void submit_register(enum core_register_verb verb, const char *value)
 static void store_known(void)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     ck_assert(model_binding_key(CLAIM_KEY, known.claim_uid, key));
-    ck_assert(core_object(rig.core, key, &object));
+    struct store_object object = existing_object(rig.core, key);
     json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
     (void)json_object_set_new(json, "spec", model_binding_encode(&known));
     char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
@@ -280,8 +279,7 @@ START_TEST(a_removal_names_the_volumes_that_it_releases)
     ck_assert_ptr_nonnull(strstr(response.text, "n2 may still have persistentvolume disk mounted"));
     buf_printf(&confirmed, "%s?keepVolumes=true", node);
     again("DELETE", buf_text(&confirmed), NULL, 200);
-    ck_assert(core_object(rig.core, CORE_REMOVAL_PREFIX "0000000000000022",
-                          &(struct store_object){.key = NULL}));
+    ck_assert(core_get(rig.core, CORE_REMOVAL_PREFIX "0000000000000022") != NULL);
 }
 END_TEST
 

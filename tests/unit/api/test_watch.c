@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "changes/change_log.h"
@@ -472,14 +473,13 @@ END_TEST
 START_TEST(an_object_with_another_uid_is_deleted_and_added)
 {
     static const char key[] = "configmaps/lab/a";
-    struct store_object stored;
     struct wire_object other;
     struct buf payload = BUF_INIT;
     receive_config("a", "x");
     list(CONFIGS);
     resume(CONFIGS, "");
     set_peer(WIRE_MEMBER_STATUS_ALIVE);
-    ck_assert(core_object(rig.core, key, &stored));
+    struct store_object stored = existing_object(rig.core, key);
     wire_object_init(&other);
     other.key = (struct bytes){(const uint8_t *)key, strlen(key)};
     other.version = (struct wire_version){.hlc = stored.version.hlc + 1, .node = 0x22};

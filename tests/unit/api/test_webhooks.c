@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../core/existing_object.h"
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -487,13 +488,12 @@ START_TEST(a_quarantined_configuration_blocks_all_but_administrators)
 {
     static const char key[] = "validatingwebhookconfigurations.admissionregistration.k8s.io//a";
     char record[CORE_QUARANTINE_KEY_BYTES], body[200], as_user[120];
-    struct store_object object;
     struct rig_connection connection;
     POST("/shoal/v1/access", "{\"name\":\"a\",\"role\":\"edit\"}", 200);
     (void)snprintf(as_user, sizeof(as_user), "Authorization: Bearer %s\r\n",
                    at(&response, "token"));
     CONFIGURE(VALIDATING, WEBHOOK("deny", ""));
-    ck_assert(core_object(rig.core, key, &object));
+    struct store_object object = existing_object(rig.core, key);
     (void)snprintf(record, sizeof(record), CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64,
                    object.version.hlc, object.version.node);
     (void)snprintf(body, sizeof(body), "{\"key\":\"%s\"}", key);

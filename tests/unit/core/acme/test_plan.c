@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "acme_server.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -113,15 +114,14 @@ static void put_secret(const char *host, uint64_t lifetime_ms, bool forges)
 
 static json_t *read_secret(void)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[0].core, SECRET, &object));
+    struct store_object object = existing_object(c.peers[0].core, SECRET);
     return model_body_parse(object.body);
 }
 
 static uint64_t secret_version(void)
 {
-    struct store_object object;
-    return core_object(c.peers[0].core, SECRET, &object) ? object.version.hlc : 0;
+    const struct store_object *object = core_get(c.peers[0].core, SECRET);
+    return object != NULL ? object->version.hlc : 0;
 }
 
 static int send_faulty(void *context, const char *url, const char *body,

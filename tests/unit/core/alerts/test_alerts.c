@@ -320,13 +320,6 @@ START_TEST(alertmanager_is_reminded_until_the_end)
 }
 END_TEST
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 START_TEST(a_removed_receiver_leaves_nothing_behind)
 {
     size_t count = 0;
@@ -334,7 +327,8 @@ START_TEST(a_removed_receiver_leaves_nothing_behind)
     run(15);
     submit((struct core_request){.verb = CORE_DELETE, .key = RECEIVER});
     run(20);
-    core_each_object(c.peers[0].core, ALERTS_PREFIX, count_object, &count);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, ALERTS_PREFIX)
+        ++count;
     ck_assert_uint_eq(count, 0);
     scans_count = 0;
     run(20);

@@ -8,6 +8,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/failure_record.h"
 #include "peers.h"
+#include "store/loops.h"
 
 #define MINUTE UINT64_C(60000)
 #define KEY    "cronjobs.batch/default/c"
@@ -28,12 +29,6 @@ static void apply(const char *schedule, const char *more)
     buf_fini(&text);
 }
 
-static bool append_name(void *context, const struct store_object *object)
-{
-    buf_printf(context, "%s ", strrchr(object->key, '-') + 1);
-    return true;
-}
-
 /* Returns the scheduled minutes since PEERS_WALL_0 that have a Job at the peer, such as "1 2". */
 static const char *jobs_at(const struct peer *peer)
 {
@@ -41,7 +36,8 @@ static const char *jobs_at(const struct peer *peer)
     struct buf names = BUF_INIT;
     char *next = NULL;
     int length = 0;
-    store_each_object(peer->store, "jobs.batch/", append_name, &names);
+    STORE_OBJECTS_FOREACH (object, peer->store, "jobs.batch/")
+        buf_printf(&names, "%s ", strrchr(object->key, '-') + 1);
     text[0] = '\0';
     for (const char *at = buf_text(&names); *at != '\0'; at = next + 1)
         length += snprintf(text + length, sizeof(text) - (size_t)length, "%s%llu",

@@ -3,6 +3,7 @@
 
 #include "controllers/gangs.h"
 #include "model/encoding/json_field.h"
+#include "store/loops.h"
 #include "world.h"
 
 #define IMAGE 7
@@ -32,29 +33,21 @@ static void start_gang(const char *members)
     ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, SIZE);
 }
 
-struct rank_search {
-    uint32_t ordinal;
-    uint64_t node;
-    uint8_t pod_uid[16];
-};
-
-static bool find_rank(void *context, const struct wire_assignment *assignment)
-{
-    struct rank_search *search = context;
-    if (assignment->slot.ordinal != search->ordinal || !assignment->ready)
-        return true;
-    search->node = assignment->node;
-    memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
-    return false;
-}
-
 /* Lets the rank exit, and 10 ms pass. */
 static void exit_rank(uint32_t ordinal, int exit_code)
 {
-    struct rank_search search = {.ordinal = ordinal};
-    store_each_assignment_of(world.nodes[0].store, world.workload_uid, find_rank, &search);
-    ck_assert_uint_ne(search.node, 0);
-    world_pod_exited(&world, search.node - 1, search.pod_uid, exit_code);
+    uint64_t node = 0;
+    uint8_t pod_uid[16] = {0};
+    STORE_ASSIGNMENTS_FOREACH (assignment, world.nodes[0].store,
+                               .workload_uid = world.workload_uid) {
+        if (assignment->slot.ordinal != ordinal || !assignment->ready)
+            continue;
+        node = assignment->node;
+        memcpy(pod_uid, assignment->pod_uid, sizeof(pod_uid));
+        break;
+    }
+    ck_assert_uint_ne(node, 0);
+    world_pod_exited(&world, node - 1, pod_uid, exit_code);
     world_run(&world, 10);
 }
 

@@ -9,6 +9,7 @@
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
 #include "peers.h"
+#include "store/loops.h"
 
 #define KEY    "pipelineruns.shoal.dev/default/r"
 #define DIGEST "sha256:1111111111111111111111111111111111111111111111111111111111111111"
@@ -40,18 +41,13 @@ static void end_step(const char *step, const char *result, const char *message)
     peers_pass(SECOND);
 }
 
-static bool append_name(void *context, const struct store_object *object)
-{
-    buf_printf(context, "%s ", object->key + strlen(JOBS));
-    return true;
-}
-
 /* Asserts the list of Jobs at both peers. */
 static void expect_jobs(const char *expected)
 {
     for (size_t i = 0; i < PEERS; i++) {
         struct buf names = BUF_INIT;
-        store_each_object(peers[i].store, JOBS, append_name, &names);
+        STORE_OBJECTS_FOREACH (object, peers[i].store, JOBS)
+            buf_printf(&names, "%s ", object->key + strlen(JOBS));
         ck_assert_str_eq(buf_text(&names), expected);
         buf_fini(&names);
     }
@@ -406,18 +402,14 @@ START_TEST(a_finished_run_is_sent_to_its_tracking_server)
 }
 END_TEST
 
-/* Appends the scheduled minute of a run, relative to PEERS_WALL_0. */
-static bool append_minute(void *context, const struct store_object *object)
-{
-    unsigned long long minute = strtoull(strrchr(object->key, '-') + 1, NULL, 10);
-    buf_printf(context, "%llu ", minute - PEERS_WALL_0 / 60000);
-    return true;
-}
-
 static void expect_runs(const char *expected)
 {
     struct buf minutes = BUF_INIT;
-    store_each_object(peers[1].store, "pipelineruns.shoal.dev/", append_minute, &minutes);
+    /* Appends the scheduled minute of a run, relative to PEERS_WALL_0. */
+    STORE_OBJECTS_FOREACH (object, peers[1].store, "pipelineruns.shoal.dev/") {
+        unsigned long long minute = strtoull(strrchr(object->key, '-') + 1, NULL, 10);
+        buf_printf(&minutes, "%llu ", minute - PEERS_WALL_0 / 60000);
+    }
     ck_assert_str_eq(buf_text(&minutes), expected);
     buf_fini(&minutes);
 }

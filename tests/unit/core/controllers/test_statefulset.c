@@ -5,6 +5,7 @@
 
 #include "control_internal.h"
 #include "controllers/lease_stops.h"
+#include "store/loops.h"
 #include "world.h"
 
 static struct world world;
@@ -24,23 +25,20 @@ struct members {
     uint32_t there, ready;
 };
 
-static bool note_member(void *context, const struct wire_assignment *assignment)
-{
-    struct members *members = context;
-    ck_assert_uint_lt(assignment->slot.ordinal, 32);
-    members->there |= 1U << assignment->slot.ordinal;
-    members->ready |= (uint32_t)assignment->ready << assignment->slot.ordinal;
-    members->assignments[assignment->slot.ordinal] = assignment;
-    return true;
-}
-
 static struct members members(void)
 {
     struct members members = {.there = 0};
     size_t at = 0;
     while (!world.nodes[at].on)
         at++;
-    store_each_assignment_of(world.nodes[at].store, world.workload_uid, note_member, &members);
+    STORE_ASSIGNMENTS_FOREACH (assignment, world.nodes[at].store,
+                               .workload_uid = world.workload_uid) {
+        ck_assert_uint_lt(assignment->slot.ordinal, 32);
+        members.there |= 1U << assignment->slot.ordinal;
+        members.ready |= (uint32_t)assignment->ready << assignment->slot.ordinal;
+        members.assignments[assignment->slot.ordinal] =
+            store_assignment(world.nodes[at].store, assignment->node, assignment->pod_uid);
+    }
     return members;
 }
 

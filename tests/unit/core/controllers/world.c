@@ -8,6 +8,7 @@
 #include "control_internal.h"
 #include "model/load.h"
 #include "model/object/owner.h"
+#include "store/loops.h"
 
 #define WALL_0   UINT64_C(1748736000000)
 #define BOOT_0   UINT64_C(1000)
@@ -317,20 +318,6 @@ void world_kill(struct world *world, size_t index)
     }
 }
 
-struct disk {
-    struct buf *assignments;
-    size_t count, capacity;
-};
-
-static bool keep_assignment(void *context, const struct wire_assignment *assignment)
-{
-    struct disk *disk = context;
-    MEM_GROW(disk->assignments, disk->count, disk->capacity);
-    disk->assignments[disk->count] = BUF_INIT;
-    wire_assignment_encode(assignment, &disk->assignments[disk->count++]);
-    return true;
-}
-
 static bool copy_version(void *context, const struct store_object *object)
 {
     struct world_node *node = context;
@@ -346,15 +333,13 @@ static bool copy_version(void *context, const struct store_object *object)
     return true;
 }
 
-static bool copy_assignment(void *context, const struct wire_assignment *assignment)
+static void copy_assignment(struct world_node *node, const struct wire_assignment *assignment)
 {
-    struct world_node *node = context;
     struct store_change change;
     if (assignment->node != node->id)
         (void)store_put_assignment(node->store,
                                    (struct instant){.boot_ms = BOOT_0, .wall_ms = WALL_0},
                                    assignment, STORE_REMOTE, &change);
-    return true;
 }
 
 static void remember_pasts(struct world_node *node, const struct control_view *view,
@@ -392,15 +377,23 @@ void world_restart(struct world *world, size_t index, bool adopt,
 {
     struct world_node *node = &world->nodes[index];
     struct world_node *peer = &world->nodes[index == 0 ? 1 : 0];
-    struct disk disk = {.assignments = NULL};
+    struct buf *assignments = NULL;
+    size_t count = 0;
+    size_t disk_capacity = 0;
     struct wire_resources own = node->record.capacity;
-    store_each_assignment_of_node(peer->store, node->id, keep_assignment, &disk);
+    STORE_NODE_ASSIGNMENTS_FOREACH (each, peer->store, node->id) {
+        MEM_GROW(assignments, count, disk_capacity);
+        assignments[count] = BUF_INIT;
+        wire_assignment_encode(each, &assignments[count++]);
+    }
     if (node->on)
         node_stop(node);
     node_start(node, capacity != NULL ? capacity : &own);
-    store_each_object(peer->store, "", copy_version, node);
+    STORE_OBJECTS_FOREACH (object, peer->store, "")
+        copy_version(node, object);
     store_each_version(peer->store, world->workload_key, copy_version, node);
-    store_each_assignment(peer->store, copy_assignment, node);
+    STORE_ASSIGNMENTS_FOREACH (other, peer->store)
+        copy_assignment(node, other);
     copy_statuses(world, peer, node);
     for (size_t i = 0; i < world->nodes_count; i++)
         if (world->nodes[i].on)
@@ -411,20 +404,20 @@ void world_restart(struct world *world, size_t index, bool adopt,
     control_object_changed(node->control, world->workload_uid, world->workload_key,
                            view.now.boot_ms);
     remember_pasts(node, &view, &output);
-    for (size_t i = 0; i < disk.count; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct wire_arena arena;
         struct wire_assignment assignment;
         wire_arena_init(&arena, 1 << 20);
-        struct bytes encoded = {disk.assignments[i].data, disk.assignments[i].size_bytes};
+        struct bytes encoded = {assignments[i].data, assignments[i].size_bytes};
         ck_assert_int_eq(wire_assignment_decode(encoded, &arena, &assignment), WIRE_OK);
         if (adopt)
             control_adopt(node->control, &view, &assignment, &assignment, &assignment, &output);
         else
             control_resume(node->control, &view, &assignment, WAIT_MS, &output);
         wire_arena_fini(&arena);
-        buf_fini(&disk.assignments[i]);
+        buf_fini(&assignments[i]);
     }
-    mem_free(disk.assignments);
+    mem_free(assignments);
     for (size_t i = 0; i < WORLD_PODS_MAX && !adopt; i++)
         pod_clear(&node->pods[i]);
     for (size_t i = 0; i < world->nodes_count; i++)
@@ -982,33 +975,25 @@ struct world_count world_count(const struct world *world, int image, size_t inde
     return count;
 }
 
-struct slot_search {
-    uint64_t node; /* 0 if not found. */
-    uint8_t pod_uid[16];
-};
-
-static bool note_holder(void *context, const struct store_assignment_brief *assignment)
-{
-    struct slot_search *search = context;
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return true;
-    search->node = assignment->node;
-    memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
-    return false;
-}
-
 const struct wire_assignment *world_assignment_of_slot(const struct world *world, size_t at,
                                                        uint32_t ordinal, size_t *ret_index)
 {
     const struct store *store = world->nodes[at].store;
-    struct slot_search search = {.node = 0};
+    uint64_t node = 0;
+    uint8_t pod_uid[16] = {0};
     struct wire_slot slot = {.ordinal = ordinal};
     memcpy(slot.workload_uid, world->workload_uid, sizeof(slot.workload_uid));
-    store_each_assignment_brief_of_slot(store, &slot, note_holder, &search);
-    if (search.node == 0)
+    STORE_BRIEFS_FOREACH (assignment, store, .slot = &slot) {
+        if (assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+            continue;
+        node = assignment->node;
+        memcpy(pod_uid, assignment->pod_uid, sizeof(pod_uid));
+        break;
+    }
+    if (node == 0)
         return NULL;
-    *ret_index = (size_t)search.node - 1;
-    return store_assignment(store, search.node, search.pod_uid);
+    *ret_index = (size_t)node - 1;
+    return store_assignment(store, node, pod_uid);
 }
 
 struct wire_resources world_allocated(const struct world *world, size_t index)

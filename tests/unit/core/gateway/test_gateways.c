@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory_auto.h"
@@ -158,12 +159,11 @@ static void describe_route(const struct model_ingress_route *route)
 static const char *routes(const char *name)
 {
     struct core *core = c.peers[via].core;
-    struct store_object object;
     struct model_ingress ingress = {.routes_count = 0};
     struct arena arena;
     arena_init(&arena, 0);
     buf_clear(&text);
-    ck_assert(core_object(core, key_of(name), &object));
+    struct store_object object = existing_object(core, key_of(name));
     (void)services_ingress_routes(core_services(core), object.key, object.body, &arena, &ingress);
     for (size_t i = 0; i < ingress.routes_count; i++)
         describe_route(&ingress.routes[i]);
@@ -180,18 +180,16 @@ static const char *routes(const char *name)
 static const char *status_key_of(const char *name)
 {
     static char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    ck_assert(core_object(c.peers[via].core, key_of(name), &object));
+    struct store_object object = existing_object(c.peers[via].core, key_of(name));
     ck_assert(model_status_key_of(object.key, object.uid, key));
     return key;
 }
 
 static struct store_object stored_status(const char *name)
 {
-    struct store_object status = {.key = NULL};
     cluster_run(&c, 1500);
-    (void)core_object(c.peers[via].core, status_key_of(name), &status);
-    return status;
+    const struct store_object *status = core_get(c.peers[via].core, status_key_of(name));
+    return status != NULL ? *status : (struct store_object){.key = NULL};
 }
 
 static void describe_conditions(const json_t *holder)

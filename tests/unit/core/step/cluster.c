@@ -360,6 +360,5 @@ const struct response *cluster_response(const struct cluster *cluster, uint64_t 
 
 bool cluster_has(const struct cluster *cluster, size_t peer, const char *key)
 {
-    struct store_object object;
-    return core_object(cluster->peers[peer].core, key, &object);
+    return core_get(cluster->peers[peer].core, key) != NULL;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
@@ -88,12 +89,6 @@ static void run_webhook(uint64_t duration_ms, bool is_down)
     }
 }
 
-static bool copy_key(void *context, const struct store_object *object)
-{
-    (void)snprintf(context, 256, "%s", object->key);
-    return true;
-}
-
 START_TEST(a_pod_older_than_the_webhook_is_replaced_while_it_is_down)
 {
     apply_deployment(1, "i", false);
@@ -114,7 +109,8 @@ START_TEST(an_assignment_without_its_record_admits_no_replacement)
     apply_deployment(1, "i", false);
     c.peers[0].disk_stuck = true;
     run_webhook(100, false);
-    core_each_object(c.peers[0].core, RECORDS, copy_key, key);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, RECORDS)
+        (void)snprintf(key, 256, "%s", object->key);
     (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
     ck_assert(key[0] != '\0' && !cluster_has(&c, 0, key));
     run_webhook(10000, true);
@@ -136,7 +132,8 @@ START_TEST(the_record_of_a_mutated_pod_lasts_until_the_pod_is_gone)
     apply_deployment(1, "i", false);
     run_webhook(3000, false);
     ck_assert_uint_eq(c.peers[0].pods_started, 1);
-    core_each_object(c.peers[0].core, RECORDS, copy_key, key);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, RECORDS)
+        (void)snprintf(key, 256, "%s", object->key);
     c.pods_linger = true;
     (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
     (void)cluster_write(&c, 0, CORE_DELETE, "deployments.apps/default/d", "", CORE_ACK_LOCAL, 0);
@@ -166,7 +163,6 @@ END_TEST
 /* The replicas that are added during a pause get the old template, even after a long wait. */
 START_TEST(added_replicas_keep_their_base)
 {
-    struct store_object object;
     apply_deployment(2, "i", false);
     cluster_run(&c, 5000);
     c.pods_stay_unready = true;
@@ -177,7 +173,7 @@ START_TEST(added_replicas_keep_their_base)
     apply_deployment(8, "j", true);
     run_webhook(30000, true);
     run_webhook(70000, false);
-    ck_assert(core_object(c.peers[0].core, "deployments.apps/default/d", &object));
+    struct store_object object = existing_object(c.peers[0].core, "deployments.apps/default/d");
     json_auto_t *status = core_workload_status(c.peers[0].core, object.uid);
     ck_assert_int_eq(field_number(status, "replicas", 0), 9);
     ck_assert_int_eq(field_number(status, "updatedReplicas", 0), 1);

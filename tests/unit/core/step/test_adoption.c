@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -89,22 +90,14 @@ static void delete_as(const char *key, bool orphans)
 
 static struct store_object get(const char *key)
 {
-    struct store_object object;
-    ck_assert_msg(core_object(c.peers[0].core, key, &object), "%s is missing", key);
-    return object;
-}
-
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
+    return existing_object(c.peers[0].core, key);
 }
 
 static size_t objects_count(const char *prefix)
 {
     size_t count = 0;
-    core_each_object(c.peers[0].core, prefix, count_object, &count);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, prefix)
+        ++count;
     return count;
 }
 
@@ -337,21 +330,16 @@ static void put_dense_replica_sets(size_t count)
     }
 }
 
-static bool count_adopted(void *context, const struct store_object *object)
-{
-    struct model_owner owner;
-    *(size_t *)context += model_controller_of(object->body, &owner);
-    return true;
-}
-
 START_TEST(large_replica_sets_are_adopted_and_scaled_down_over_several_steps)
 {
     size_t adopted_count = 0;
     put_dense_replica_sets(4);
     submit(DEPLOYMENT, APPS("Deployment", "'replicas':1,", "a:2"));
     for (int ms = 0; ms < 1000 && adopted_count == 0; ms++) {
-        core_each_object(c.peers[0].core, "replicasets.apps/default/r", count_adopted,
-                         &adopted_count);
+        CORE_OBJECTS_FOREACH (object, c.peers[0].core, "replicasets.apps/default/r") {
+            struct model_owner owner;
+            adopted_count += model_controller_of(object->body, &owner);
+        }
         cluster_run(&c, 1);
     }
     ck_assert_uint_eq(adopted_count, 1);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -117,10 +118,10 @@ static void meter(void)
             memcpy(gauges[pod].pod_uid, peer->pods[pod].uid, sizeof(gauges[pod].pod_uid));
         }
         struct wire_request_rate rate = {.requests_milli = requests_milli};
-        struct store_object ingress;
-        bool counts = peer->core != NULL && core_object(peer->core, INGRESS, &ingress);
+        const struct store_object *ingress = NULL;
+        bool counts = peer->core != NULL && (ingress = core_get(peer->core, INGRESS)) != NULL;
         if (counts)
-            memcpy(rate.object_uid, ingress.uid, sizeof(rate.object_uid));
+            memcpy(rate.object_uid, ingress->uid, sizeof(rate.object_uid));
         const struct wire_usage usage = {.usages = uses,
                                          .usages_count = peer->pods_count,
                                          .metrics = gauges,
@@ -136,10 +137,9 @@ static void meter(void)
 static void poll_adapter(void)
 {
     for (size_t i = 0; i < 3 && queue_length != NULL; i++) {
-        struct store_object object;
         if (c.peers[i].core == NULL || !core_coordinates_autoscaler(c.peers[i].core, AUTOSCALER))
             continue;
-        ck_assert(core_object(c.peers[i].core, AUTOSCALER, &object));
+        struct store_object object = existing_object(c.peers[i].core, AUTOSCALER);
         json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
         json_t *report = json_pack("{s:s, s:O, s:[[s, s]]}", "autoscaler", AUTOSCALER, "metric",
                                    json_array_get(field_at(json, "spec.metrics"), 0), "values", "",

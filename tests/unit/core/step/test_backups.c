@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "cluster.h"
 #include "shoal/backups.h"
 
@@ -66,9 +67,8 @@ static void put_deployment(const char *name, const char *pod_spec)
 
 static bool find_volume(size_t peer, const char *key, struct core_backup *ret_backup)
 {
-    struct store_object pvc;
-    return core_object(c.peers[peer].core, key, &pvc) &&
-           core_backup_of_volume(c.peers[peer].core, &pvc, ret_backup);
+    const struct store_object *pvc = core_get(c.peers[peer].core, key);
+    return pvc != NULL && core_backup_of_volume(c.peers[peer].core, pvc, ret_backup);
 }
 
 /* Returns the only running peer that considers the objects its own task. */
@@ -129,17 +129,16 @@ END_TEST
 START_TEST(a_new_pvc_does_not_inherit_a_record)
 {
     struct core_backup backup;
-    struct store_object record;
     put_claim("a", "\"x\":\"y\"");
     put_deployment("w", POD_SPEC("", MOUNT("a")));
     ck_assert(find_volume(0, PVC "a", &backup));
     put(backup.key, "{\"claim\":\"" PVC "a\",\"series\":5}");
-    ck_assert(core_object(c.peers[1].core, backup.key, &record));
+    struct store_object record = existing_object(c.peers[1].core, backup.key);
     ck_assert(!core_backup_record_is_stale(c.peers[1].core, &record));
     (void)cluster_write(&c, 0, CORE_DELETE, PVC "a", "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 2000);
     put_claim("a", "\"x\":\"y\"");
-    ck_assert(core_object(c.peers[1].core, backup.key, &record));
+    record = existing_object(c.peers[1].core, backup.key);
     ck_assert(core_backup_record_is_stale(c.peers[1].core, &record));
 }
 END_TEST

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "cluster.h"
 
 static struct cluster c;
@@ -117,7 +118,6 @@ static const char web[] =
  * vacant. Fails without `synced` in swim_may_heal(). */
 START_TEST(nothing_is_rescheduled_during_a_sync)
 {
-    struct store_object object;
     struct buf bytes = BUF_INIT;
     cluster_init(&c, 3, 1000);
     cluster_start(&c, 0);
@@ -130,7 +130,7 @@ START_TEST(nothing_is_rescheduled_during_a_sync)
     for (size_t i = 0; i < 2; i++)
         cluster_cut(&c, i, 2, true);
     cluster_start(&c, 2);
-    ck_assert(core_object(c.peers[0].core, WEB, &object));
+    struct store_object object = existing_object(c.peers[0].core, WEB);
     struct wire_object half = {
         .key = {(const uint8_t *)WEB, strlen(WEB)},
         .version = object.version,

@@ -106,13 +106,6 @@ START_TEST(test_relayed_records_of_a_banned_node_are_dropped)
 }
 END_TEST
 
-static bool note_assignment(void *context, const struct wire_assignment *assignment)
-{
-    (void)assignment;
-    *(bool *)context = true;
-    return false;
-}
-
 static void relay_to_first(struct key_cluster *cluster, struct buf *payload)
 {
     key_cluster_step(cluster, 0,
@@ -150,7 +143,10 @@ START_TEST(test_a_departure_survives_restarts)
     key_cluster_start(cluster, 1);
     key_cluster_run(cluster, 15000);
     ck_assert_uint_eq(stats_of(cluster, 1).assignments, 1);
-    core_each_assignment(cluster->peers[1].core, note_assignment, &is_shown);
+    STORE_ASSIGNMENTS_FOREACH (each, core_store(cluster->peers[1].core)) {
+        is_shown = true;
+        break;
+    }
     ck_assert(!is_shown);
     key_cluster_free(cluster);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "cluster.h"
 #include "model/object/binding_register.h"
 #include "model/object/owner.h"
@@ -59,9 +60,8 @@ static enum error_code ask(const char *key, const char *body, struct core_regist
 /* Writes the claim's UID to the register if its sequence matches. */
 static enum error_code bind(const char *name, const char *claim, uint64_t sequence)
 {
-    struct store_object object;
     char uid[MODEL_UID_TEXT_BYTES], body[128];
-    ck_assert(core_object(cluster.peers[0].core, claim, &object));
+    struct store_object object = existing_object(cluster.peers[0].core, claim);
     (void)snprintf(body, sizeof(body), "{\"claim\":\"%s\"}", model_uid_format(object.uid, uid));
     return ask(name, body,
                (struct core_register_request){
@@ -100,7 +100,6 @@ START_TEST(a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_BINDING_REGISTER_BYTES];
     char body[200], uid[MODEL_UID_TEXT_BYTES];
-    struct store_object object;
     const struct core_register_request write = {.verb = CORE_REGISTER_WRITE};
     (void)snprintf(key, sizeof(key), "persistentvolumeclaims/n%062d/c%0215d", 0, 0);
     const char *const claims[] = {DATA, OTHER, key};
@@ -109,7 +108,7 @@ START_TEST(a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence)
     ck_assert_int_eq(bind("volume/a/data", DATA, 0), ERROR_NONE);
     ck_assert_int_eq(bind("volume/b/other", OTHER, 0), ERROR_NONE);
     ck_assert_int_eq(bind(model_binding_register(key, name), key, 0), ERROR_NONE);
-    ck_assert(core_object(cluster.peers[0].core, DATA, &object));
+    struct store_object object = existing_object(cluster.peers[0].core, DATA);
     (void)snprintf(body, sizeof(body), "{\"namespace\":\"a\",\"name\":\"data\",\"uid\":\"%s\"}",
                    model_uid_format(object.uid, uid));
     ck_assert_int_eq(ask("volume//disk", body, write), ERROR_NONE);

@@ -47,11 +47,11 @@ static const char *report(uint64_t requests_count, uint64_t failed_count)
 {
     static char reason[256];
     const struct canary_errors errors = {INGRESS, requests_count, failed_count};
-    struct store_object object;
     cluster_step(&c, 1, &(struct event){.kind = EVENT_CANARY, .canary = &errors});
     cluster_run(&c, 1000);
-    return core_object(c.peers[0].core, INGRESS, &object) &&
-                   slice_text(slice_annotation(object.body, MODEL_ANNOTATION_CANARY_STOPPED),
+    const struct store_object *object = core_get(c.peers[0].core, INGRESS);
+    return object != NULL &&
+                   slice_text(slice_annotation(object->body, MODEL_ANNOTATION_CANARY_STOPPED),
                               reason, sizeof(reason))
                ? reason
                : "";

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
 #include "cluster.h"
@@ -66,28 +67,22 @@ static void put_set(size_t peer, unsigned replicas, const char *retention)
     put_named_set(peer, "default", "db", "data", replicas, retention);
 }
 
-static bool note(void *context, const struct store_object *object)
-{
-    char *names = context;
-    (void)strcat(names, strrchr(object->key, '/') + strlen("/data-"));
-    (void)strcat(names, " ");
-    return true;
-}
-
 static void expect_claims(const char *expected)
 {
     cluster_run(&c, 6000);
     for (size_t i = 0; i < 3; i++) {
         char names[256] = "";
-        core_each_object(c.peers[i].core, "persistentvolumeclaims/", note, names);
+        CORE_OBJECTS_FOREACH (object, c.peers[i].core, "persistentvolumeclaims/") {
+            (void)strcat(names, strrchr(object->key, '/') + strlen("/data-"));
+            (void)strcat(names, " ");
+        }
         ck_assert_str_eq(names, expected);
     }
 }
 
 static void uid_of(const char *key, uint8_t ret_uid[static 16])
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[1].core, key, &object));
+    struct store_object object = existing_object(c.peers[1].core, key);
     memcpy(ret_uid, object.uid, 16);
 }
 
@@ -213,8 +208,7 @@ static void put_json(size_t peer, const char *key, json_t *document)
 
 static json_t *get_json(const char *key)
 {
-    struct store_object object;
-    ck_assert_msg(core_object(c.peers[0].core, key, &object), "%s is missing", key);
+    struct store_object object = existing_object(c.peers[0].core, key);
     return model_body_parse(object.body);
 }
 
@@ -456,17 +450,17 @@ END_TEST
 START_TEST(a_claim_with_another_owner_is_kept)
 {
     const char *key = "configmaps/default/keep";
-    struct store_object owner;
     struct model_key parsed;
     scale(0, 2, "Delete");
     put_json(0, key,
              json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "v1", "kind", "ConfigMap", "metadata",
                        "name", "keep"));
     cluster_run(&c, 1000);
-    ck_assert(core_object(c.peers[0].core, key, &owner) && model_key_parse(key, &parsed));
+    const struct store_object *owner = core_get(c.peers[0].core, key);
+    ck_assert(owner != NULL && model_key_parse(key, &parsed));
     json_t *pvc = get_json(CLAIM("db-1"));
     (void)json_object_set_new(field_at(pvc, "metadata"), "ownerReferences",
-                              json_pack("[o]", model_owner_reference(&parsed, owner.uid)));
+                              json_pack("[o]", model_owner_reference(&parsed, owner->uid)));
     put_json(0, CLAIM("db-1"), pvc);
     cluster_run(&c, 1000);
     scale(0, 1, "Delete");
@@ -581,9 +575,8 @@ static void delete_set(size_t peer, bool foreground)
 
 static bool has_owner(size_t peer, const char *key)
 {
-    struct store_object object;
     struct model_owner owners[MODEL_OWNERS_MAX];
-    ck_assert_msg(core_object(c.peers[peer].core, key, &object), "%s is missing", key);
+    struct store_object object = existing_object(c.peers[peer].core, key);
     return model_owners_of(object.body, owners) > 0;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "cluster.h"
 
 #define KEY     "configmaps/default/x"
@@ -187,12 +188,11 @@ START_TEST(a_lone_node_accepts_a_jump_of_years_only_if_it_persists)
     ck_assert_int_eq(write_at(0)->code, ERROR_NONE);
     c.peers[0].wall_ahead_ms = 0;
     (void)cluster_write(&c, 0, CORE_APPLY, KEY "2", "{}", CORE_ACK_LOCAL, 0);
-    struct store_object object;
-    ck_assert(core_object(c.peers[0].core, KEY "2", &object));
+    struct store_object object = existing_object(c.peers[0].core, KEY "2");
     ck_assert_uint_eq(object.created_wall_ms, WALL_0 + c.now_ms);
     static const char claim[] = "persistentvolumeclaims/default/data";
     (void)cluster_write(&c, 0, CORE_APPLY, claim, "{}", CORE_ACK_LOCAL, 0);
-    ck_assert(core_object(c.peers[0].core, claim, &object));
+    object = existing_object(c.peers[0].core, claim);
     ck_assert_uint_eq(object.created_wall_ms, object.version.hlc >> 16);
 }
 END_TEST
@@ -246,8 +246,7 @@ START_TEST(a_clock_set_back_keeps_the_order)
     cluster_run(&c, 1000);
     ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
     ck_assert_uint_gt(core_hlc(c.peers[0].core), before);
-    struct store_object object;
-    ck_assert(core_object(c.peers[1].core, KEY, &object));
+    struct store_object object = existing_object(c.peers[1].core, KEY);
     ck_assert_uint_eq(object.body.size_bytes, 7);
 }
 END_TEST

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -53,8 +54,8 @@ static uint64_t send_request(size_t peer, struct core_request request, const cha
 
 static uint64_t version_at(size_t peer)
 {
-    struct store_object object;
-    return core_object(c.peers[peer].core, KEY, &object) ? object.version.hlc : 0;
+    const struct store_object *object = core_get(c.peers[peer].core, KEY);
+    return object != NULL ? object->version.hlc : 0;
 }
 
 /* Writes on the condition that the peer's version is the newest. */
@@ -78,8 +79,7 @@ static enum error_code await(uint64_t request, uint64_t at_most_ms)
 
 static void expect_body(size_t peer, const char *body)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[peer].core, KEY, &object));
+    struct store_object object = existing_object(c.peers[peer].core, KEY);
     ck_assert_uint_eq(object.body.size_bytes, strlen(body));
     ck_assert_mem_eq(object.body.data, body, strlen(body));
 }
@@ -228,8 +228,8 @@ END_TEST
 
 static uint64_t version_of(size_t peer, const char *key)
 {
-    struct store_object object;
-    return core_object(c.peers[peer].core, key, &object) ? object.version.hlc : 0;
+    const struct store_object *object = core_get(c.peers[peer].core, key);
+    return object != NULL ? object->version.hlc : 0;
 }
 
 /* Writes KEY or its status, on the condition that the peer has the newest versions of both. */
@@ -766,7 +766,6 @@ END_TEST
 START_TEST(safe_mode_deletes_without_a_majority)
 {
     const struct core_request deletion = {.verb = CORE_DELETE, .commit = CORE_COMMIT_COORDINATED};
-    struct store_object object;
     cluster_kill(&c, a);
     c.peers[a].safe_mode = true;
     cluster_start(&c, a);
@@ -775,9 +774,9 @@ START_TEST(safe_mode_deletes_without_a_majority)
     cluster_kill(&c, first);
     cluster_kill(&c, b);
     cluster_run(&c, REJECT_MS);
-    ck_assert(!core_sees_majority(c.peers[a].core) && core_object(c.peers[a].core, KEY, &object));
+    ck_assert(!core_sees_majority(c.peers[a].core) && core_get(c.peers[a].core, KEY) != NULL);
     ck_assert_int_eq(await(send_request(a, deletion, ""), REJECT_MS), ERROR_NONE);
-    ck_assert(!core_object(c.peers[a].core, KEY, &object));
+    ck_assert(core_get(c.peers[a].core, KEY) == NULL);
 }
 END_TEST
 

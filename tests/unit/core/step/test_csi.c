@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -126,8 +127,7 @@ static uint64_t pods_on(size_t peer)
 static const char *annotation_of(const char *key, const char *name)
 {
     static char text[256];
-    struct store_object object;
-    ck_assert(core_object(c.peers[1].core, key, &object));
+    struct store_object object = existing_object(c.peers[1].core, key);
     json_auto_t *json = model_body_parse(object.body);
     (void)snprintf(text, sizeof(text), "%s",
                    json_text(json_object_get(field_at(json, "metadata.annotations"), name)));
@@ -469,8 +469,7 @@ END_TEST
 /* Replaces the finalizers of a VolumeAttachment. */
 static void set_finalizers(const char *key, json_t *finalizers)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[0].core, key, &object));
+    struct store_object object = existing_object(c.peers[0].core, key);
     json_auto_t *json = model_body_parse(object.body);
     (void)json_object_set_new(json_object_get(json, "metadata"), "finalizers", finalizers);
     char *text = json_dumps(json, JSON_COMPACT);
@@ -482,9 +481,8 @@ static void set_finalizers(const char *key, json_t *finalizers)
 static void report_attached(const char *key)
 {
     char status_key[MODEL_KEY_TEXT_BYTES_MAX], body[512];
-    struct store_object object;
-    ck_assert(core_object(c.peers[0].core, key, &object) &&
-              model_status_key_of(key, object.uid, status_key));
+    const struct store_object *object = core_get(c.peers[0].core, key);
+    ck_assert(object != NULL && model_status_key_of(key, object->uid, status_key));
     (void)snprintf(body, sizeof(body), "{\"object\":\"%s\",\"status\":{\"attached\":true}}", key);
     (void)cluster_write(&c, 0, CORE_APPLY, status_key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
@@ -543,7 +541,6 @@ END_TEST
 START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
     json_auto_t *json = volume_with_handle("a");
     KUBE_LOCAL_TREE(persistent_volume, volume, json);
     (void)model_attachment_key(volume, name_of(1), key);
@@ -557,7 +554,7 @@ START_TEST(the_attachment_of_a_shared_volume_is_not_reused_after_a_reboot)
     cluster_run(&c, 20000);
     list_mounts(1, NULL);
     cluster_run(&c, 5000);
-    ck_assert(core_object(c.peers[0].core, key, &object));
+    struct store_object object = existing_object(c.peers[0].core, key);
     ck_assert(model_deletion_of(object.body).marked);
 }
 END_TEST
@@ -687,7 +684,6 @@ START_TEST(the_claim_of_a_statefulset_has_a_uid_of_its_own)
 {
     uint8_t uids[2][16];
     for (size_t i = 0; i < 2; i++) {
-        struct store_object object;
         teardown();
         setup();
         if (i == 1)
@@ -701,7 +697,7 @@ START_TEST(the_claim_of_a_statefulset_has_a_uid_of_its_own)
             "[{'metadata':{'name':'v'},'spec':{'accessModes':['ReadWriteOnce'],'storageClassName':"
             "'a','resources':{'requests':{'storage':'1Gi'}}}}]}}");
         cluster_run(&c, 3000);
-        ck_assert(core_object(c.peers[1].core, CLAIMS "/v-s-0", &object));
+        struct store_object object = existing_object(c.peers[1].core, CLAIMS "/v-s-0");
         memcpy(uids[i], object.uid, sizeof(object.uid));
     }
     ck_assert_mem_ne(uids[0], uids[1], 16);

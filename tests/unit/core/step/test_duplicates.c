@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "cluster.h"
 #include "model/object/volume.h"
 
@@ -71,21 +72,13 @@ static void isolate(size_t peer, bool cut)
 
 static struct model_binding binding_at(size_t peer)
 {
-    struct store_object claim, object;
     struct model_binding binding;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    ck_assert(core_object(c.peers[peer].core, CLAIM, &claim) &&
-              model_binding_key(CLAIM, claim.uid, key));
-    ck_assert_msg(core_object(c.peers[peer].core, key, &object), "not bound at peer %zu", peer);
+    const struct store_object *claim = core_get(c.peers[peer].core, CLAIM);
+    ck_assert(claim != NULL && model_binding_key(CLAIM, claim->uid, key));
+    struct store_object object = existing_object(c.peers[peer].core, key);
     ck_assert(MODEL_BINDING_OF(&object, &binding));
     return binding;
-}
-
-static bool count(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
 }
 
 static void expect_only(const struct model_binding *wanted)
@@ -94,7 +87,8 @@ static void expect_only(const struct model_binding *wanted)
         const struct model_binding binding = binding_at(i);
         size_t bindings_count = 0;
         ck_assert_mem_eq(binding.claim_uid, wanted->claim_uid, sizeof(binding.claim_uid));
-        core_each_object(c.peers[i].core, "volumebindings", count, &bindings_count);
+        CORE_OBJECTS_FOREACH (object, c.peers[i].core, "volumebindings")
+            ++bindings_count;
         ck_assert_uint_eq(bindings_count, 1);
     }
 }
@@ -130,8 +124,7 @@ START_TEST(a_recreated_claim_gets_a_new_volume)
     expect_only(&first);
     put(1, WORKLOAD, "");
     put(1, CLAIM, "");
-    struct store_object claim;
-    for (int i = 0; i < 500 && core_object(c.peers[1].core, CLAIM, &claim); i++)
+    for (int i = 0; i < 500 && core_get(c.peers[1].core, CLAIM) != NULL; i++)
         cluster_run(&c, 10); /* The PVC stays until its pod has stopped. */
     apply(1);
     cluster_run(&c, 8000);
@@ -153,19 +146,16 @@ START_TEST(a_claim_is_not_deleted_before_its_namespace_arrives)
 }
 END_TEST
 
-static bool note_volume(void *context, const struct store_object *object)
-{
-    (void)snprintf(context, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
-    return false;
-}
-
 /* A change to Retain must have time to arrive, however long ago the PVC was marked. */
 START_TEST(a_volume_is_reclaimed_with_a_delay_after_the_last_finalizer)
 {
     char volume[MODEL_KEY_TEXT_BYTES_MAX] = "";
     apply(0);
     cluster_run(&c, 15000);
-    core_each_object(c.peers[0].core, "persistentvolumes/", note_volume, volume);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, "persistentvolumes/") {
+        (void)snprintf(volume, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
+        break;
+    }
     put(0, WORKLOAD, "");
     put(0, CLAIM, "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
     put(0, CLAIM, "");

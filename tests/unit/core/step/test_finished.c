@@ -86,16 +86,11 @@ static void run_jobs(unsigned count)
     cluster_run(&c, 5000);
 }
 
-static bool count_state(void *counts, const struct wire_assignment *assignment)
-{
-    ((unsigned *)counts)[assignment->state]++;
-    return true;
-}
-
 static unsigned pods_in(size_t peer, enum wire_assignment_state state)
 {
     unsigned counts[16] = {0};
-    core_each_assignment(c.peers[peer].core, count_state, counts);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[peer].core))
+        counts[assignment->state]++;
     return counts[state];
 }
 
@@ -187,18 +182,16 @@ START_TEST(a_quota_counts_finished_jobs_without_reading_them)
 }
 END_TEST
 
-static bool restore_assignment(void *core, const struct wire_assignment *assignment)
-{
-    buf_auto_t encoded = BUF_INIT;
-    wire_assignment_encode(assignment, &encoded);
-    return assignment->node != c.peers[2].node ||
-           core_restore(core, EFFECT_TABLE_ASSIGNMENT, (struct bytes){assignment->pod_uid, 16},
-                        bytes_of_buf(&encoded), &ERROR_INIT) == 0;
-}
-
 static void restore_assignments(struct core *core)
 {
-    core_each_assignment(c.peers[0].core, restore_assignment, core);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core)) {
+        buf_auto_t encoded = BUF_INIT;
+        wire_assignment_encode(assignment, &encoded);
+        if (!(assignment->node != c.peers[2].node ||
+              core_restore(core, EFFECT_TABLE_ASSIGNMENT, (struct bytes){assignment->pod_uid, 16},
+                           bytes_of_buf(&encoded), &ERROR_INIT) == 0))
+            break;
+    }
 }
 
 START_TEST(peers_keep_the_finished_pods_of_a_restarted_node)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "cluster.h"
 #include "model/load.h"
@@ -52,7 +53,8 @@ static bool count(void *context, const struct store_object *object)
 static size_t contents(size_t peer)
 {
     size_t found = 0;
-    core_each_object(c.peers[peer].core, "configmaps/lab/", count, &found);
+    CORE_OBJECTS_FOREACH (object, c.peers[peer].core, "configmaps/lab/")
+        ++found;
     return found;
 }
 
@@ -142,10 +144,9 @@ static void put_child(const char *key, const char *uid)
 
 static void put_owner_and_child(void)
 {
-    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES];
     put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}");
-    ck_assert(core_object(c.peers[0].core, "configmaps/default/owner", &owner));
+    struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
     put_child("configmaps/default/child", model_uid_format(owner.uid, uid));
 }
 
@@ -161,7 +162,6 @@ START_TEST(a_minority_collects_nothing_that_its_own_apply_condemns)
 {
     static const char key[] = "configmaps/default/child";
     char uid[MODEL_UID_TEXT_BYTES];
-    struct store_object owner;
     teardown();
     cluster_init(&c, 3, 1000);
     for (size_t i = 0; i < 3; i++)
@@ -169,7 +169,7 @@ START_TEST(a_minority_collects_nothing_that_its_own_apply_condemns)
     cluster_run(&c, 30000);
     put(0, "configmaps/default/owner", "{}");
     put(0, key, "{}");
-    ck_assert(core_object(c.peers[0].core, "configmaps/default/owner", &owner));
+    struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
     (void)model_uid_format(owner.uid, uid);
     delete (0, "configmaps/default/owner");
     cluster_run(&c, 1000);
@@ -214,7 +214,6 @@ END_TEST
 
 START_TEST(orphans_stay_without_an_owner)
 {
-    struct store_object child;
     struct model_owner owners[MODEL_OWNERS_MAX];
     put_owner_and_child();
     cluster_step(&c, 0,
@@ -224,7 +223,7 @@ START_TEST(orphans_stay_without_an_owner)
                                              .key = "configmaps/default/owner",
                                              .orphans = true}});
     expect_child(true);
-    ck_assert(core_object(c.peers[2].core, "configmaps/default/child", &child));
+    struct store_object child = existing_object(c.peers[2].core, "configmaps/default/child");
     ck_assert_uint_eq(model_owners_of(child.body, owners), 0);
 }
 END_TEST
@@ -232,12 +231,11 @@ END_TEST
 /* Some peer receives the tombstone directly, and is the first to collect some of the dependents. */
 START_TEST(a_coordinated_deletion_orphans_its_dependents_through_any_peer)
 {
-    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], key[64];
     const size_t children_count = _i < 3 ? 9 : MANY;
     size_t found = 0;
     put(0, "configmaps/default/owner", "{}");
-    ck_assert(core_object(c.peers[0].core, "configmaps/default/owner", &owner));
+    struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
     (void)model_uid_format(owner.uid, uid);
     for (size_t i = 0; i < children_count; i++) {
         (void)snprintf(key, sizeof(key), "configmaps/default/child-%zu", i);
@@ -253,7 +251,8 @@ START_TEST(a_coordinated_deletion_orphans_its_dependents_through_any_peer)
                                              .orphans = true}});
     cluster_run(&c, 15000);
     ck_assert(!cluster_has(&c, 0, "configmaps/default/owner"));
-    core_each_object(c.peers[0].core, "configmaps/default/child-", count, &found);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, "configmaps/default/child-")
+        ++found;
     ck_assert_uint_eq(found, children_count);
 }
 END_TEST
@@ -409,12 +408,11 @@ END_TEST
 /* In odd rounds, the tombstone is written by the update that removes a finalizer. */
 START_TEST(a_node_that_missed_the_orphaning_spares_the_dependents)
 {
-    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], key[64];
     size_t found = 0;
     put(0, "configmaps/default/owner",
         _i % 2 == 0 ? "{}" : "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
-    ck_assert(core_object(c.peers[0].core, "configmaps/default/owner", &owner));
+    struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
     (void)model_uid_format(owner.uid, uid);
     for (size_t i = 0; i < MANY; i++) {
         (void)snprintf(key, sizeof(key), "configmaps/default/child-%zu", i);
@@ -433,7 +431,8 @@ START_TEST(a_node_that_missed_the_orphaning_spares_the_dependents)
     cluster_run(&c, 250U << _i);
     isolate(2, false);
     cluster_run(&c, 60000);
-    core_each_object(c.peers[0].core, "configmaps/default/child-", count, &found);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, "configmaps/default/child-")
+        ++found;
     ck_assert_uint_eq(found, MANY);
 }
 END_TEST
@@ -441,10 +440,9 @@ END_TEST
 START_TEST(a_deletion_that_took_days_reaches_every_peer_and_dependent)
 {
     static const char key[] = "configmaps/default/owner";
-    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES];
     put(0, key, "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
-    ck_assert(core_object(c.peers[0].core, key, &owner));
+    struct store_object owner = existing_object(c.peers[0].core, key);
     put_child("configmaps/default/child", model_uid_format(owner.uid, uid));
     delete (0, key);
     cluster_run(&c, 5000);
@@ -544,10 +542,9 @@ static void delete_in_foreground(size_t peer, const char *key)
 START_TEST(a_node_that_collects_late_spares_a_recreated_dependent)
 {
     static const char key[] = "configmaps/default/owner";
-    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], children[MANY][64];
     put(0, key, RELEASED);
-    ck_assert(core_object(c.peers[0].core, key, &owner));
+    struct store_object owner = existing_object(c.peers[0].core, key);
     (void)model_uid_format(owner.uid, uid);
     for (int i = 0; i < MANY; i++) {
         (void)snprintf(children[i], sizeof(children[i]), "configmaps/default/child-%d", i);
@@ -634,14 +631,13 @@ END_TEST
 START_TEST(foreground_deletion_spares_a_dependent_with_an_unknown_owner)
 {
     static const char key[] = "configmaps/default/owner", other[] = "configmaps/default/other";
-    struct store_object owner;
     char uid[MODEL_UID_TEXT_BYTES], other_uid[MODEL_UID_TEXT_BYTES], body[512];
     put(0, key, RELEASED);
-    ck_assert(core_object(c.peers[0].core, key, &owner));
+    struct store_object owner = existing_object(c.peers[0].core, key);
     (void)model_uid_format(owner.uid, uid);
     isolate(2, true);
     put(2, other, RELEASED);
-    ck_assert(core_object(c.peers[2].core, other, &owner));
+    owner = existing_object(c.peers[2].core, other);
     (void)snprintf(
         body, sizeof(body),
         "{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":["
@@ -807,13 +803,6 @@ START_TEST(an_expired_job_is_not_replaced_by_its_duplicate)
 }
 END_TEST
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 START_TEST(the_revisions_of_a_discarded_duplicate_are_collected)
 {
     static const char key[] = "deployments.apps/default/web";
@@ -830,7 +819,8 @@ START_TEST(the_revisions_of_a_discarded_duplicate_are_collected)
     delete (1, key);
     cluster_run(&c, 15000);
     for (size_t i = 0; i < 3; i++)
-        core_each_object(c.peers[i].core, "replicasets.apps/", count_object, &count);
+        CORE_OBJECTS_FOREACH (object, c.peers[i].core, "replicasets.apps/")
+            ++count;
     ck_assert_uint_eq(count, 0);
 }
 END_TEST
@@ -860,10 +850,9 @@ END_TEST
 START_TEST(a_discarded_duplicate_releases_no_volume)
 {
     static const char key[] = "persistentvolumeclaims/default/data";
-    struct store_object lost;
     isolate(2, true);
     put(0, key, RELEASED);
-    ck_assert(core_object(c.peers[0].core, key, &lost));
+    struct store_object lost = existing_object(c.peers[0].core, key);
     put(2, key, RELEASED);
     heal(2);
     delete (1, key);
@@ -888,7 +877,6 @@ START_TEST(a_stale_statefulset_does_not_share_its_pvc_with_the_recreated_one)
         "}";
     struct model_objects set;
     struct model_issues issues;
-    struct store_object kept;
     ck_assert_int_eq(model_load(body, strlen(body), NULL, NULL, &set, &issues), 0);
     put(0, NAMESPACE, NAMESPACE_BODY);
     isolate(2, true);
@@ -896,7 +884,8 @@ START_TEST(a_stale_statefulset_does_not_share_its_pvc_with_the_recreated_one)
     put(0, key, set.items[0].canonical);
     put(2, key, set.items[0].canonical);
     cluster_run(&c, 30000);
-    ck_assert(core_object(c.peers[0].core, pvc, &kept) && cluster_has(&c, 2, pvc));
+    struct store_object kept = existing_object(c.peers[0].core, pvc);
+    ck_assert(cluster_has(&c, 2, pvc));
     delete (2, NAMESPACE);
     cluster_run(&c, 30000);
     heal(2);
@@ -938,9 +927,8 @@ END_TEST
 
 static void put_subject(size_t peer, char ret_status_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    struct store_object subject;
     put(peer, SUBJECT, "{\"data\":{\"a\":\"first\"}}");
-    ck_assert(core_object(c.peers[peer].core, SUBJECT, &subject));
+    struct store_object subject = existing_object(c.peers[peer].core, SUBJECT);
     ck_assert(model_status_key_of(SUBJECT, subject.uid, ret_status_key));
 }
 
@@ -953,7 +941,6 @@ static bool count_version(void *context, const struct store_object *object, bool
 START_TEST(later_status_writes_do_not_undo_an_edit_and_leave_no_history)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object subject;
     size_t versions_count = 0;
     put_subject(0, key);
     (void)cluster_agree(&c, 10000);
@@ -964,7 +951,7 @@ START_TEST(later_status_writes_do_not_undo_an_edit_and_leave_no_history)
     put(0, key, STATUS("three"));
     isolate(2, false);
     (void)cluster_agree(&c, 30000);
-    ck_assert(core_object(c.peers[0].core, SUBJECT, &subject));
+    struct store_object subject = existing_object(c.peers[0].core, SUBJECT);
     ck_assert_uint_eq(subject.body.size_bytes, strlen("{\"data\":{\"a\":\"edited\"}}"));
     core_each_version(c.peers[0].core, key, count_version, &versions_count);
     ck_assert_uint_le(versions_count, 1); /* Only the concurrently created one. */
@@ -1018,8 +1005,7 @@ static void put_widget_of(size_t peer, const char *key, const char *definition_k
 static void put_widget(size_t peer, const char *key, const char *definition_key,
                        const char *metadata)
 {
-    struct store_object definition;
-    ck_assert(core_object(c.peers[peer].core, definition_key, &definition));
+    struct store_object definition = existing_object(c.peers[peer].core, definition_key);
     put_widget_of(peer, key, definition_key, definition.uid, metadata);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "cluster.h"
 #include "shoal/evictions.h"
 #include "shoal/shutdown.h"
@@ -329,14 +330,12 @@ struct pods {
     size_t count;
 };
 
-static bool note_pod(void *context, const struct wire_assignment *assignment)
+static void note_pod(struct pods *pods, const struct wire_assignment *assignment)
 {
-    struct pods *pods = context;
     ck_assert_uint_lt(pods->count, 4);
     (void)snprintf(pods->keys[pods->count], sizeof(pods->keys[0]), "pods/default/%.*s",
                    (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data);
     pods->nodes[pods->count++] = assignment->node;
-    return true;
 }
 
 START_TEST(one_pod_is_deleted_wherever_it_runs)
@@ -345,7 +344,8 @@ START_TEST(one_pod_is_deleted_wherever_it_runs)
     start(3, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
-    core_each_assignment(c.peers[0].core, note_pod, &pods);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
+        note_pod(&pods, assignment);
     ck_assert_uint_eq(pods.count, 2);
     uint64_t absent =
         cluster_write(&c, 0, CORE_DELETE, "pods/default/absent", "", CORE_ACK_LOCAL, 0);
@@ -373,7 +373,8 @@ START_TEST(a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk)
     start(1, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
-    core_each_assignment(c.peers[0].core, note_pod, &pods);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
+        note_pod(&pods, assignment);
     c.peers[0].disk_extra_ms = 1000;
     uint64_t request = cluster_write(&c, 0, CORE_DELETE, pods.keys[0], "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 500);
@@ -391,7 +392,8 @@ static size_t run_web(struct pods *pods, size_t *ret_host)
     c.pods_run = true;
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
-    core_each_assignment(c.peers[0].core, note_pod, pods);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
+        note_pod(pods, assignment);
     for (*ret_host = 0; c.peers[*ret_host].node != pods->nodes[0];)
         ++*ret_host;
     return (*ret_host + 1) % 3;
@@ -417,12 +419,6 @@ static enum error_code await_reply(uint64_t request, uint64_t at_most_ms)
     return cluster_response(&c, request)->code;
 }
 
-static bool copy_pod(void *context, const struct wire_assignment *assignment)
-{
-    *(struct wire_assignment *)context = *assignment;
-    return false;
-}
-
 /* The forced deletion is the second run. */
 START_TEST(a_deletion_is_shown_before_its_reply)
 {
@@ -430,7 +426,10 @@ START_TEST(a_deletion_is_shown_before_its_reply)
     struct wire_assignment pod;
     size_t host;
     const size_t via = run_web(&pods, &host);
-    core_each_assignment(c.peers[0].core, copy_pod, &pod);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core)) {
+        pod = *assignment;
+        break;
+    }
     c.pods_linger = _i == 0;
     const uint64_t request = delete_pod(via, pods.keys[0], _i == 0 ? 0 : CORE_GRACE_FORCED_MS);
     ck_assert_int_eq(await_reply(request, _i == 0 ? 500 : 2000), ERROR_NONE);
@@ -604,7 +603,6 @@ START_TEST(an_unschedulable_slot_has_a_reason)
 {
     static char body[2048];
     const char *container = strstr(web, "\"name\":\"web\"}],");
-    struct store_object object;
     char text[512];
     ck_assert_ptr_nonnull(container);
     (void)snprintf(body, sizeof(body),
@@ -613,7 +611,7 @@ START_TEST(an_unschedulable_slot_has_a_reason)
     start(3, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
-    ck_assert(core_object(c.peers[0].core, WEB, &object));
+    struct store_object object = existing_object(c.peers[0].core, WEB);
     ck_assert_uint_gt(strlen(core_why_pending(c.peers[0].core, object.uid, 0, text, sizeof(text))),
                       10);
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
@@ -622,43 +620,34 @@ START_TEST(an_unschedulable_slot_has_a_reason)
 }
 END_TEST
 
-struct first_assignment {
-    uint8_t pod_uid[16];
-    uint64_t node;
-    bool found;
-};
-
-static bool note_first(void *context, const struct wire_assignment *assignment)
-{
-    struct first_assignment *first = context;
-    memcpy(first->pod_uid, assignment->pod_uid, sizeof(first->pod_uid));
-    first->node = assignment->node;
-    first->found = true;
-    return false;
-}
-
 /* The runtime's status is truncated to fit an assignment, and reaches all peers. */
 START_TEST(a_waiting_pod_reports_its_reason)
 {
     static char reason[1000], message[2000];
-    struct first_assignment first = {.found = false};
+    uint8_t pod_uid[16] = {0};
+    uint64_t node = 0;
+    bool found = false;
     memset(reason, 'r', sizeof(reason) - 1);
     memset(message, 'm', sizeof(message) - 1);
     start(2, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
-    core_each_assignment(c.peers[0].core, note_first, &first);
-    ck_assert(first.found);
-    size_t holder = first.node == c.peers[0].node ? 0 : 1;
+    STORE_ASSIGNMENTS_FOREACH (each, core_store(c.peers[0].core)) {
+        memcpy(pod_uid, each->pod_uid, sizeof(pod_uid));
+        node = each->node;
+        found = true;
+        break;
+    }
+    ck_assert(found);
+    size_t holder = node == c.peers[0].node ? 0 : 1;
     struct event event = {
         .kind = EVENT_POD_STATUS,
         .pod = {.state = WIRE_ASSIGNMENT_STATE_WAITING, .reason = reason, .message = message}};
-    memcpy(event.pod.pod_uid, first.pod_uid, sizeof(first.pod_uid));
+    memcpy(event.pod.pod_uid, pod_uid, sizeof(pod_uid));
     cluster_step(&c, holder, &event);
     cluster_run(&c, 1000);
     for (size_t i = 0; i < 2; i++) {
-        const struct wire_assignment *assignment =
-            core_assignment_of_pod(c.peers[i].core, first.pod_uid);
+        const struct wire_assignment *assignment = core_assignment_of_pod(c.peers[i].core, pod_uid);
         ck_assert_ptr_nonnull(assignment);
         ck_assert_int_eq(assignment->state, WIRE_ASSIGNMENT_STATE_WAITING);
         ck_assert_uint_eq(assignment->reason.size_bytes, WIRE_ASSIGNMENT_REASON_BYTES_MAX);

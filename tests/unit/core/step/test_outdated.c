@@ -272,13 +272,6 @@ START_TEST(a_setting_that_predates_its_feature_stays_writable)
 }
 END_TEST
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 START_TEST(a_controller_that_copies_such_a_setting_prevents_no_rollback)
 {
     buf_auto_t body = BUF_INIT;
@@ -286,7 +279,8 @@ START_TEST(a_controller_that_copies_such_a_setting_prevents_no_rollback)
     buf_printf(&body, WEB, TEMPLATED);
     put_as_old(WEB_KEY, buf_text(&body));
     cluster_run(&c, 5000);
-    core_each_object(c.peers[0].core, "controllerrevisions.apps/", count_object, &revisions_count);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, "controllerrevisions.apps/")
+        ++revisions_count;
     ck_assert_uint_eq(revisions_count, 1);
     ck_assert_uint_eq(core_required_schema(c.peers[0].core), 0);
     cluster_start(&c, OLD);

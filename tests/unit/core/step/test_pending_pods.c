@@ -128,17 +128,14 @@ static void put(const char *key, const char *manifest)
     write_body(key, body);
 }
 
-static bool take_object(void *context, const struct store_object *object)
-{
-    *(struct store_object *)context = *object;
-    return false;
-}
-
 /* Returns the workload's only stored pod, which is valid until the next step. */
 static struct store_object stored_pod(void)
 {
     struct store_object object = {.key = NULL};
-    core_each_object(c.peers[0].core, "pods/default/", take_object, &object);
+    CORE_OBJECTS_FOREACH (each, c.peers[0].core, "pods/default/") {
+        object = *each;
+        break;
+    }
     ck_assert_ptr_nonnull(object.key);
     return object;
 }

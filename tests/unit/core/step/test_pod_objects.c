@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -91,8 +92,7 @@ static void delete_as(const char *key, bool orphans, bool foreground)
 
 static struct store_object get(const char *key)
 {
-    struct store_object object;
-    ck_assert_msg(core_object(c.peers[0].core, key, &object), "%s is missing", key);
+    struct store_object object = existing_object(c.peers[0].core, key);
     return object;
 }
 
@@ -128,23 +128,20 @@ static struct {
     struct buf mirror;
 } chosen;
 
-static bool choose(void *context, const struct wire_assignment *assignment)
-{
-    (void)context;
-    if (assignment->node == c.peers[0].node)
-        return true;
-    (void)snprintf(chosen.key, sizeof(chosen.key), "pods/default/%.*s",
-                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data);
-    memcpy(chosen.as_owner.uid, assignment->pod_uid, 16);
-    chosen.peer = assignment->node - c.peers[0].node;
-    ck_assert(core_pod_mirror(c.peers[0].core, assignment, &chosen.mirror));
-    return false;
-}
-
 static void choose_pod(void)
 {
     memset(&chosen, 0, sizeof(chosen));
-    core_each_assignment(c.peers[0].core, choose, NULL);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core)) {
+        if (assignment->node == c.peers[0].node)
+            continue;
+        (void)snprintf(chosen.key, sizeof(chosen.key), "pods/default/%.*s",
+                       (int)assignment->pod_name.size_bytes,
+                       (const char *)assignment->pod_name.data);
+        memcpy(chosen.as_owner.uid, assignment->pod_uid, 16);
+        chosen.peer = assignment->node - c.peers[0].node;
+        ck_assert(core_pod_mirror(c.peers[0].core, assignment, &chosen.mirror));
+        break;
+    }
     ck_assert_uint_ne(chosen.peer, 0);
 }
 
@@ -489,14 +486,6 @@ START_TEST(a_readopted_deployment_rolls_out_a_new_template)
 }
 END_TEST
 
-static bool finish_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct event *event = context;
-    memcpy(event->pod.pod_uid, assignment->pod_uid, 16);
-    chosen.peer = assignment->node - c.peers[0].node;
-    return false;
-}
-
 #define JOB(policy)                                                                                \
     "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'w'},"                               \
     "'spec':{" TEMPLATE("a:1", "'restartPolicy':'" policy "',") "}}"
@@ -506,7 +495,11 @@ START_TEST(the_orphaned_pod_of_a_finished_job_does_not_run_again)
     struct event event = {.kind = EVENT_POD_STATUS,
                           .pod = {.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED}};
     put("jobs.batch/default/w", _i % 2 == 0 ? JOB("Never") : JOB("OnFailure"));
-    core_each_assignment(c.peers[0].core, finish_pod, &event);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core)) {
+        memcpy(event.pod.pod_uid, assignment->pod_uid, 16);
+        chosen.peer = assignment->node - c.peers[0].node;
+        break;
+    }
     cluster_step(&c, chosen.peer, &event);
     settle();
     delete_as("jobs.batch/default/w", true, false);

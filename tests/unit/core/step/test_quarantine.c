@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/validation/canonical.h"
@@ -84,8 +85,7 @@ static void blame_version(const char *key, struct wire_version version)
 
 static void blame(const char *key)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[0].core, key, &object));
+    struct store_object object = existing_object(c.peers[0].core, key);
     blame_version(key, object.version);
 }
 
@@ -94,7 +94,7 @@ static void expect_quarantined(const char *key, bool quarantined)
     struct store_object object;
     for (size_t i = 0; i < NODES; i++) {
         ck_assert(core_is_quarantined(c.peers[i].core, key) == quarantined);
-        ck_assert(core_object(c.peers[i].core, key, &object) == !quarantined);
+        ck_assert((core_get(c.peers[i].core, key) == NULL) == quarantined);
         ck_assert(core_raw_object(c.peers[i].core, key, &object));
         ck_assert_uint_eq(core_trail(c.peers[i].core)->depth, 0);
         core_validate(c.peers[i].core);
@@ -132,17 +132,11 @@ static struct records records(void)
     return found;
 }
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 static size_t count_objects(const char *prefix)
 {
     size_t count = 0;
-    core_each_object(c.peers[0].core, prefix, count_object, &count);
+    CORE_OBJECTS_FOREACH (object, c.peers[0].core, prefix)
+        ++count;
     return count;
 }
 

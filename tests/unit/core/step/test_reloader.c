@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -57,8 +58,7 @@ static void put_deployment(size_t peer, bool opts_in, int replicas)
 
 static struct store_object get(size_t peer, const char *key)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[peer].core, key, &object));
+    struct store_object object = existing_object(c.peers[peer].core, key);
     return object;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "../existing_object.h"
 #include "cluster.h"
 #include "model/object/finalizers.h"
 
@@ -179,8 +180,7 @@ START_TEST(a_claim_is_kept_for_a_pod_whose_workload_does_not_name_it)
     (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     for (size_t i = 0; i < PEERS; i++) {
-        struct store_object claim;
-        ck_assert(core_object(c.peers[i].core, CLAIM, &claim));
+        struct store_object claim = existing_object(c.peers[i].core, CLAIM);
         ck_assert(model_deletion_of(claim.body).protects);
     }
 }

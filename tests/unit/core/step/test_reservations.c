@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -108,20 +109,20 @@ static const char *reserved(const char *name)
 {
     static char volume[MODEL_NAME_CHARS_MAX + 1];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct store_object object;
-    ck_assert(
-        core_object(c.peers[1].core, key_of("persistentvolumeclaims/default", name), &object));
-    ck_assert(model_reservation_key(object.key, object.uid, key));
-    return core_object(c.peers[1].core, key, &object) &&
-                   model_binding_read_volume(KUBE_OF(volume_binding, &object), volume)
+    const struct store_object *object =
+        core_get(c.peers[1].core, key_of("persistentvolumeclaims/default", name));
+    ck_assert(object != NULL);
+    ck_assert(model_reservation_key(object->key, object->uid, key));
+    return (object = core_get(c.peers[1].core, key)) != NULL &&
+                   model_binding_read_volume(KUBE_OF(volume_binding, object), volume)
                ? volume
                : "";
 }
 
 static json_t *read_volume(const char *name)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[1].core, key_of("persistentvolumes/", name), &object));
+    struct store_object object =
+        existing_object(c.peers[1].core, key_of("persistentvolumes/", name));
     return model_body_parse(object.body);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -66,10 +67,9 @@ static void teardown(void)
 static void expect_progress(const char *reason)
 {
     for (size_t i = 0; i < 3; i++) {
-        struct store_object object;
         if (c.peers[i].core == NULL)
             continue;
-        ck_assert(core_object(c.peers[i].core, DEPLOYMENT, &object));
+        struct store_object object = existing_object(c.peers[i].core, DEPLOYMENT);
         json_t *status = core_workload_status(c.peers[i].core, object.uid);
         const json_t *condition =
             field_find(json_object_get(status, "conditions"), "type", "Progressing");
@@ -81,8 +81,7 @@ static void expect_progress(const char *reason)
 
 static void expect_image(const char *image)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
+    struct store_object object = existing_object(c.peers[1].core, DEPLOYMENT);
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     const json_t *containers = field_at(json, "spec.template.spec.containers");
     ck_assert_str_eq(field_text(json_array_get(containers, 0), "image"), image);
@@ -169,8 +168,7 @@ START_TEST(each_update_takes_one_revision_number)
     }
     cluster_run(&c, 10000);
     for (size_t i = 0; i < 3; i++) {
-        struct store_object object;
-        ck_assert(core_object(c.peers[i].core, DEPLOYMENT, &object));
+        struct store_object object = existing_object(c.peers[i].core, DEPLOYMENT);
         json_auto_t *status = core_workload_status(c.peers[i].core, object.uid);
         ck_assert_int_eq(field_number(status, "revision", 0), 13);
     }
@@ -203,8 +201,7 @@ static void apply(int replicas, const char *container, const char *pod)
 
 static void expect_replicas(int all, int updated)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
+    struct store_object object = existing_object(c.peers[1].core, DEPLOYMENT);
     json_t *status = core_workload_status(c.peers[1].core, object.uid);
     ck_assert_int_eq(field_number(status, "replicas", 0), all);
     ck_assert_int_eq(field_number(status, "updatedReplicas", 0), updated);
@@ -226,13 +223,6 @@ START_TEST(added_replicas_are_divided_between_the_templates)
 }
 END_TEST
 
-static bool count_rejected(void *context, const struct wire_assignment *assignment)
-{
-    *(int *)context += assignment->state == WIRE_ASSIGNMENT_STATE_FAILED &&
-                       bytes_equal_string(assignment->reason, "NodePorts");
-    return true;
-}
-
 START_TEST(a_full_node_fails_only_the_pods_that_name_it)
 {
     int rejected_count = 0;
@@ -240,10 +230,11 @@ START_TEST(a_full_node_fails_only_the_pods_that_name_it)
     apply(4, "'image':'web:1','ports':[{'containerPort':80,'hostPort':80}]",
           _i == 0 ? "" : "'nodeName':'p1',");
     cluster_run(&c, 60000);
-    core_each_assignment(c.peers[0].core, count_rejected, &rejected_count);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
+        rejected_count += assignment->state == WIRE_ASSIGNMENT_STATE_FAILED &&
+                          bytes_equal_string(assignment->reason, "NodePorts");
     ck_assert_int_eq(rejected_count, _i == 0 ? 0 : 3);
-    struct store_object object;
-    ck_assert(core_object(c.peers[1].core, DEPLOYMENT, &object));
+    struct store_object object = existing_object(c.peers[1].core, DEPLOYMENT);
     json_auto_t *status = core_workload_status(c.peers[1].core, object.uid);
     ck_assert_int_eq(field_number(status, "readyReplicas", 0), _i == 0 ? 3 : 1);
     if (_i == 0) /* Otherwise, the replicas alternate between Pending and failed pods. */

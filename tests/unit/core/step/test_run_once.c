@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
@@ -88,8 +89,7 @@ static size_t runner(void)
 
 static void expect_status(size_t peer, const char *phase, const char *reason)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[peer].core, POD, &object));
+    struct store_object object = existing_object(c.peers[peer].core, POD);
     json_t *status = core_workload_status(c.peers[peer].core, object.uid);
     ck_assert_str_eq(field_text(status, "phase"), phase);
     ck_assert_str_eq(field_text(status, "reason"), reason);
@@ -117,17 +117,14 @@ static void ban(size_t at, size_t peer)
     cluster_run(&c, 10000);
 }
 
-static bool note_uid(void *context, const struct wire_assignment *assignment)
-{
-    memcpy(context, assignment->pod_uid, sizeof(assignment->pod_uid));
-    return false;
-}
-
 /* Reports a runtime state for the cluster's only pod. */
 static void report(size_t peer, enum wire_assignment_state state)
 {
     struct event event = {.kind = EVENT_POD_STATUS, .pod = {.state = state}};
-    core_each_assignment(c.peers[peer].core, note_uid, event.pod.pod_uid);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[peer].core)) {
+        memcpy(event.pod.pod_uid, assignment->pod_uid, sizeof(assignment->pod_uid));
+        break;
+    }
     cluster_step(&c, peer, &event);
     cluster_run(&c, 3000);
 }
@@ -299,15 +296,14 @@ END_TEST
 /* Writes a step of the Pod's permit at `peer`, as its controller would. */
 static void write_permit(size_t peer, int step, size_t holder)
 {
-    struct store_object pod, permit;
     struct core_member self;
     char uid[MODEL_UID_TEXT_BYTES], key[128], node[17];
-    ck_assert(core_object(c.peers[peer].core, POD, &pod));
+    struct store_object pod = existing_object(c.peers[peer].core, POD);
     ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
     (void)snprintf(key, sizeof(key), "jobprogresses.shoal.dev/default/p.%s",
                    model_uid_format(pod.uid, uid));
     (void)snprintf(node, sizeof(node), "%016llx", (unsigned long long)c.peers[holder].node);
-    ck_assert(core_object(c.peers[peer].core, key, &permit));
+    struct store_object permit = existing_object(c.peers[peer].core, key);
     json_t *json = json_loadb((const char *)permit.body.data, permit.body.size_bytes, 0, NULL);
     (void)json_object_update_new(json,
                                  json_pack("{s:i, s:s, s:I}", "step", step, "holder", node,
@@ -407,8 +403,7 @@ static void apply_job(size_t peer, const char *fields)
 /* `reason` is that of the Job's first condition, or "". */
 static void expect_job_at(int line, size_t peer, const char *reason, int failed, uint64_t started)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[peer].core, JOB, &object));
+    struct store_object object = existing_object(c.peers[peer].core, JOB);
     json_t *status = core_workload_status(c.peers[peer].core, object.uid);
     const char *found = field_text(json_array_get(field_at(status, "conditions"), 0), "reason");
     ck_assert_msg(strcmp(found, reason) == 0 && field_number(status, "failed", 0) == failed &&
@@ -506,7 +501,10 @@ START_TEST(an_ignored_exit_code_runs_the_pod_again)
     start(3, false);
     apply_job(0, "backoffLimit: 0, podFailurePolicy: {rules: [{action: Ignore, onExitCodes: "
                  "{operator: In, values: [42]}}]}");
-    core_each_assignment(c.peers[0].core, note_uid, event.pod.pod_uid);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core)) {
+        memcpy(event.pod.pod_uid, assignment->pod_uid, sizeof(assignment->pod_uid));
+        break;
+    }
     cluster_step(&c, runner(), &event);
     cluster_run(&c, 20000);
     EXPECT_JOB(0, "", 0, 2);
@@ -601,9 +599,8 @@ static json_t *render_phase(void *context, const struct wire_assignment *state,
 /* Asks for the Pod's state as if the peer did not know its assignment. */
 static void expect_phase(size_t peer, enum wire_pod_phase expected)
 {
-    struct store_object object;
     enum wire_pod_phase phase = WIRE_POD_PHASE_PENDING;
-    ck_assert(core_object(c.peers[peer].core, POD, &object));
+    struct store_object object = existing_object(c.peers[peer].core, POD);
     (void)core_pod_state(c.peers[peer].core, object.uid, NULL, render_phase, &phase);
     ck_assert_int_eq(phase, expected);
 }
@@ -678,13 +675,6 @@ START_TEST(a_pod_that_succeeds_after_its_verdict_stays_failed)
 }
 END_TEST
 
-static bool fail_on_object(void *context, const struct store_object *object)
-{
-    (void)context;
-    ck_abort_msg("%s exists", object->key);
-    return false;
-}
-
 START_TEST(orphaning_starts_no_pod_that_lacks_its_permit)
 {
     start(3, _i == 1); /* On cordoned nodes, the pod stays Pending. */
@@ -699,7 +689,10 @@ START_TEST(orphaning_starts_no_pod_that_lacks_its_permit)
     cluster_run(&c, 20000);
     ck_assert(!cluster_has(&c, 1, JOB));
     ck_assert_uint_eq(starts(), 0);
-    core_each_object(c.peers[1].core, "pods/", fail_on_object, NULL);
+    CORE_OBJECTS_FOREACH (object, c.peers[1].core, "pods/") {
+        ck_abort_msg("%s exists", object->key);
+        break;
+    }
 }
 END_TEST
 

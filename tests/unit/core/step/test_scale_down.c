@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
@@ -86,18 +87,16 @@ struct pod {
     uint8_t uid[16];
 };
 
-static bool note_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct pod *pod = context;
-    pod->peer = assignment->slot.ordinal == pod->slot ? assignment->node - c.peers[0].node : PEERS;
-    memcpy(pod->uid, assignment->pod_uid, sizeof(pod->uid));
-    return pod->peer == PEERS;
-}
-
 static struct pod pod_in(uint32_t slot)
 {
     struct pod pod = {.slot = slot, .peer = PEERS};
-    core_each_assignment(c.peers[0].core, note_pod, &pod);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core)) {
+        pod.peer =
+            assignment->slot.ordinal == pod.slot ? assignment->node - c.peers[0].node : PEERS;
+        memcpy(pod.uid, assignment->pod_uid, sizeof(pod.uid));
+        if (pod.peer != PEERS)
+            break;
+    }
     ck_assert_uint_lt(pod.peer, PEERS);
     return pod;
 }
@@ -135,12 +134,6 @@ static void set_cost(uint32_t slot, const char *cost)
     buf_fini(&mirror);
 }
 
-static bool append_slot(void *context, const struct wire_assignment *assignment)
-{
-    buf_printf(context, "%u", assignment->slot.ordinal);
-    return true;
-}
-
 /* Asserts the slots that have a pod, one digit each, and how many pods have ever started. */
 static void expect_at(int line, const char *slots, uint64_t started)
 {
@@ -148,7 +141,8 @@ static void expect_at(int line, const char *slots, uint64_t started)
     for (size_t i = 0; i < PEERS; i++) {
         struct buf found = BUF_INIT;
         if (c.peers[i].core != NULL)
-            core_each_assignment(c.peers[i].core, append_slot, &found);
+            STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[i].core))
+                buf_printf(&found, "%u", assignment->slot.ordinal);
         ck_assert_msg(c.peers[i].core == NULL || strcmp(buf_text(&found), slots) == 0,
                       "line %d: peer %zu has the slots %s", line, i, buf_text(&found));
         starts += c.peers[i].pods_started;
@@ -290,12 +284,6 @@ START_TEST(nodes_with_different_views_stop_the_same_pod)
 }
 END_TEST
 
-static bool note_uid(void *context, const struct wire_assignment *assignment)
-{
-    memcpy(context, assignment->pod_uid, sizeof(assignment->pod_uid));
-    return false;
-}
-
 /* Of two adopted Pods and one own pod, only the one with the loop's index is Ready. */
 START_TEST(adopted_pods_are_ranked_with_the_others)
 {
@@ -318,15 +306,16 @@ START_TEST(adopted_pods_are_ranked_with_the_others)
     cluster_run(&c, 2000);
     scale_at(0, 3, 5000);
     for (int i = 0; i < 3; i++) {
-        struct store_object object;
         struct event event = {.kind = EVENT_POD_STATUS,
                               .pod = {.state = WIRE_ASSIGNMENT_STATE_RUNNING}};
-        ck_assert(core_object(c.peers[0].core,
-                              i == 0   ? "pods/default/p0"
-                              : i == 1 ? "pods/default/p1"
-                                       : kind->key,
-                              &object));
-        core_each_assignment_of(c.peers[0].core, object.uid, note_uid, uids[i]);
+        struct store_object object = existing_object(c.peers[0].core, i == 0   ? "pods/default/p0"
+                                                                      : i == 1 ? "pods/default/p1"
+                                                                               : kind->key);
+        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core),
+                                   .workload_uid = object.uid) {
+            memcpy(uids[i], assignment->pod_uid, sizeof(assignment->pod_uid));
+            break;
+        }
         memcpy(event.pod.pod_uid, uids[i], sizeof(uids[i]));
         if (i != _i)
             cluster_step(&c,

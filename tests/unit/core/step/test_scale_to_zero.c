@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/validation/canonical.h"
@@ -106,8 +107,7 @@ static void report_requests(size_t node, bool is_early)
 {
     struct wire_request_rate rate = {.concurrent_milli = open_counts[node] * 1000,
                                      .is_early = is_early};
-    struct store_object service;
-    ck_assert(core_object(c.peers[node].core, SERVICE, &service));
+    struct store_object service = existing_object(c.peers[node].core, SERVICE);
     memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
     cluster_step(&c, node, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
@@ -422,8 +422,7 @@ END_TEST
 
 static void run_with_external(const char *value, unsigned steps)
 {
-    struct store_object object;
-    ck_assert(core_object(c.peers[0].core, AUTOSCALER, &object));
+    struct store_object object = existing_object(c.peers[0].core, AUTOSCALER);
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     json_t *metrics = json_object_get(json_object_get(json, "spec"), "metrics");
     json_t *report = json_pack("{s:s, s:O, s:[[s, s]]}", "autoscaler", AUTOSCALER, "metric",

@@ -85,32 +85,17 @@ struct census {
     struct store_object last;
 };
 
-static bool count_pod(void *context, const struct wire_assignment *assignment)
-{
-    struct census *census = context;
-    const struct bytes body = core_assignment_body(census->core, assignment);
-    ck_assert_uint_gt(body.size_bytes, 0);
-    census->count += model_json_contains(body, census->text, 0);
-    return true;
-}
-
 /* Also asserts that the peer has the template of every pod. */
 static size_t pods_with(size_t peer, int image)
 {
     struct census census = {.core = c.peers[peer].core};
     (void)snprintf(census.text, sizeof(census.text), "web:%d", image);
-    core_each_assignment(census.core, count_pod, &census);
-    return census.count;
-}
-
-static bool count_record(void *context, const struct store_object *object)
-{
-    struct census *census = context;
-    if (strstr(object->key, census->text) != NULL) {
-        census->count++;
-        census->last = *object;
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(census.core)) {
+        const struct bytes body = core_assignment_body(census.core, assignment);
+        ck_assert_uint_gt(body.size_bytes, 0);
+        census.count += model_json_contains(body, census.text, 0);
     }
-    return true;
+    return census.count;
 }
 
 /* `text` of the result is the key of the last match. */
@@ -118,7 +103,12 @@ static struct census records(size_t peer, const char *part)
 {
     struct census census = {.last.key = ""};
     (void)snprintf(census.text, sizeof(census.text), "%s", part);
-    core_each_object(c.peers[peer].core, RECORDS, count_record, &census);
+    CORE_OBJECTS_FOREACH (object, c.peers[peer].core, RECORDS) {
+        if (strstr(object->key, census.text) != NULL) {
+            census.count++;
+            census.last = *object;
+        }
+    }
     (void)snprintf(census.text, sizeof(census.text), "%s", census.last.key);
     return census;
 }
@@ -258,12 +248,6 @@ START_TEST(an_edit_that_is_not_reconciled_yet_changes_no_pod)
 }
 END_TEST
 
-static bool note_slot_template(void *context, const struct wire_assignment *assignment)
-{
-    ((uint64_t *)context)[assignment->slot.ordinal] = assignment->template_hash;
-    return true;
-}
-
 #define DATABASE(replicas)                                                                         \
     "replicas: " replicas                                                                          \
     ", serviceName: w, podManagementPolicy: Parallel, updateStrategy: {rollingUpdate: "            \
@@ -281,7 +265,8 @@ START_TEST(an_old_template_does_not_return_to_updated_volumes)
     c.pods_stay_unready = true;
     database.spec = DATABASE("3");
     (void)roll_out(0, 2);
-    core_each_assignment(c.peers[0].core, note_slot_template, templates);
+    STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
+        templates[assignment->slot.ordinal] = assignment->template_hash;
     ck_assert_uint_eq(templates[0], old);
     ck_assert_uint_eq(templates[1], new);
     ck_assert_uint_eq(templates[2], new);

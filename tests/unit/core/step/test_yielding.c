@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../existing_object.h"
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/validation/canonical.h"
@@ -65,8 +66,7 @@ static void put_models(void)
 static void request_model(const char *key)
 {
     struct wire_request_rate rate = {.concurrent_milli = 1000, .is_early = true};
-    struct store_object service;
-    ck_assert(core_object(c.peers[0].core, key, &service));
+    struct store_object service = existing_object(c.peers[0].core, key);
     memcpy(rate.object_uid, service.uid, sizeof(rate.object_uid));
     const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
     cluster_step(&c, 0, &(struct event){.kind = EVENT_USAGE, .usage = &usage});

@@ -5,6 +5,7 @@
 
 #include "lib.h"
 #include "records/records.h"
+#include "store/loops.h"
 #include "store/revision.h"
 
 /* The local node is node 1 in generation 100. Peers have IDs from 2 up. */
@@ -39,17 +40,11 @@ static bool held(uint64_t node)
     return store_assignment(store, node, pod) != NULL;
 }
 
-static bool count_assignment(void *context, const struct wire_assignment *assignment)
-{
-    (void)assignment;
-    ++*(size_t *)context;
-    return true;
-}
-
 static size_t shown(void)
 {
     size_t count = 0;
-    store_each_assignment(store, count_assignment, &count);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store)
+        ++count;
     return count;
 }
 
@@ -211,9 +206,11 @@ START_TEST(stale_assignments_are_stored_but_hidden)
     ck_assert_ptr_null(store_assignment_of_pod(store, uid));
     fill_uid(uid, 9);
     size_t count = 0;
-    store_each_assignment_of(store, uid, count_assignment, &count);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = uid)
+        ++count;
     ck_assert_uint_eq(count, 0);
-    store_each_assignment_of_node(store, 2, count_assignment, &count);
+    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, 2)
+        ++count;
     ck_assert_uint_eq(count, 1);
     /* Staleness is a local opinion, so it does not affect the digest. */
     ck_assert_uint_eq(store_digest(store, NULL), root);
@@ -304,7 +301,9 @@ START_TEST(assignments_are_visited_in_pages)
     struct names names = {.max = 3};
     for (size_t before = SIZE_MAX; before != names.count;) {
         before = names.count;
-        store_each_assignment_after(store, &names.place, take_some, &names);
+        STORE_ASSIGNMENTS_FOREACH (each, store, .after = &names.place)
+            if (!take_some(&names, each))
+                break;
     }
     ck_assert_uint_eq(names.count, 10);
 }

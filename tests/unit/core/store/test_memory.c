@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib.h"
+#include "store/loops.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define SANITIZED 1
@@ -109,12 +110,6 @@ static uint64_t cpu_us(void)
     return (uint64_t)clock() * 1000000 / CLOCKS_PER_SEC;
 }
 
-static bool count_assignment(void *context, const struct wire_assignment *assignment)
-{
-    *(size_t *)context += assignment->containers_count;
-    return true;
-}
-
 START_TEST(large_state_fits_the_memory_budget)
 {
     struct prng prng;
@@ -134,7 +129,8 @@ START_TEST(large_state_fits_the_memory_budget)
     size_t assignments = heap_bytes();
     uint64_t assignments_us = cpu_us();
     size_t seen = 0;
-    store_each_assignment(store, count_assignment, &seen);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store)
+        seen += assignment->containers_count;
     uint64_t read_us = cpu_us();
     ck_assert_uint_eq(seen, ASSIGNMENTS_COUNT);
     struct store_stats stats;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "lib.h"
+#include "store/loops.h"
 
 #define KEY "deployments.apps/default/web"
 
@@ -414,9 +415,8 @@ END_TEST
 
 /* ---- reading */
 
-static bool collect_keys(void *context, const struct store_object *object)
+static bool collect_keys(char *text, const struct store_object *object)
 {
-    char *text = context;
     strcat(text, object->key);
     strcat(text, " ");
     return strcmp(object->key, "d") != 0;
@@ -435,10 +435,14 @@ START_TEST(objects_are_listed_by_key)
     put_object(store, &gone);
     put_object(store, &other); /* A conflict loser is not listed. */
     char text[256] = "";
-    store_each_object(store, "", collect_keys, text);
+    STORE_OBJECTS_FOREACH (each, store, "")
+        if (!collect_keys(text, each))
+            break;
     ck_assert_str_eq(text, "a b/1 b/10 b/2 d ");
     text[0] = 0;
-    store_each_object(store, "b/", collect_keys, text);
+    STORE_OBJECTS_FOREACH (each, store, "b/")
+        if (!collect_keys(text, each))
+            break;
     ck_assert_str_eq(text, "b/1 b/10 b/2 ");
     uint8_t uid[16];
     fill_uid(uid, 4);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib.h"
+#include "store/loops.h"
 
 static struct store *store;
 
@@ -19,39 +20,30 @@ static void teardown(void)
     store_free(store);
 }
 
-static bool count_assignment(void *context, const struct wire_assignment *assignment)
-{
-    (void)assignment;
-    ++*(size_t *)context;
-    return true;
-}
-
 static size_t shown(void)
 {
     size_t count = 0;
-    store_each_assignment(store, count_assignment, &count);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store)
+        ++count;
     return count;
 }
 
 /* ---- indexes */
 
-static bool note_assignment(void *context, const struct wire_assignment *assignment)
+static void note_assignment(char *text, const struct wire_assignment *assignment)
 {
-    char *text = context;
     char item[64];
     snprintf(item, sizeof(item), "%02x.%u@%u/%02x ", assignment->slot.workload_uid[0],
              assignment->slot.ordinal, (unsigned)assignment->node, assignment->pod_uid[0]);
     strcat(text, item);
-    return true;
 }
 
-static bool note_brief(void *context, const struct store_assignment_brief *assignment)
+static void note_brief(void *context, const struct store_assignment_brief *assignment)
 {
     char item[64];
     snprintf(item, sizeof(item), "%u@%u/%02x ", assignment->ordinal, (unsigned)assignment->node,
              assignment->pod_uid[0]);
     strcat(context, item);
-    return true;
 }
 
 START_TEST(assignments_are_found_by_each_index)
@@ -68,21 +60,26 @@ START_TEST(assignments_are_found_by_each_index)
         put_assignment(store, 0, &assignment);
     }
     char text[512] = "";
-    store_each_assignment(store, note_assignment, text);
+    STORE_ASSIGNMENTS_FOREACH (each, store)
+        note_assignment(text, each);
     ck_assert_str_eq(text, "08.300@3/30 09.0@2/21 09.1@2/22 09.1@3/31 09.2@2/20 ");
     struct wire_slot slot = {.ordinal = 1};
     fill_uid(slot.workload_uid, 9);
     text[0] = 0;
-    store_each_assignment_of(store, slot.workload_uid, note_assignment, text);
+    STORE_ASSIGNMENTS_FOREACH (each, store, .workload_uid = slot.workload_uid)
+        note_assignment(text, each);
     ck_assert_str_eq(text, "09.0@2/21 09.1@2/22 09.1@3/31 09.2@2/20 ");
     text[0] = 0;
-    store_each_assignment_brief_of(store, slot.workload_uid, note_brief, text);
+    STORE_BRIEFS_FOREACH (other, store, .workload_uid = slot.workload_uid)
+        note_brief(text, other);
     ck_assert_str_eq(text, "0@2/21 1@2/22 1@3/31 2@2/20 ");
     text[0] = 0;
-    store_each_assignment_brief_of_slot(store, &slot, note_brief, text);
+    STORE_BRIEFS_FOREACH (other, store, .slot = &slot)
+        note_brief(text, other);
     ck_assert_str_eq(text, "1@2/22 1@3/31 ");
     text[0] = 0;
-    store_each_assignment_of_node(store, 2, note_assignment, text);
+    STORE_NODE_ASSIGNMENTS_FOREACH (each, store, 2)
+        note_assignment(text, each);
     ck_assert_str_eq(text, "09.2@2/20 09.0@2/21 09.1@2/22 ");
     /* A newer version may be in a different slot. */
     struct wire_assignment moved = make_assignment(2, 5, 50, 0x20, 8, 0);
@@ -90,7 +87,8 @@ START_TEST(assignments_are_found_by_each_index)
     store_validate(store);
     text[0] = 0;
     fill_uid(slot.workload_uid, 8);
-    store_each_assignment_of(store, slot.workload_uid, note_assignment, text);
+    STORE_ASSIGNMENTS_FOREACH (each, store, .workload_uid = slot.workload_uid)
+        note_assignment(text, each);
     ck_assert_str_eq(text, "08.0@2/20 08.300@3/30 ");
     uint8_t pod[16];
     fill_uid(pod, 0x31);
