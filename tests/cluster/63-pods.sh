@@ -3,7 +3,7 @@
 # Pod fields that can only be tested with a real container.
 
 # Runs one pod with an fsGroup, volume subpaths, both lifecycle hooks, and a gRPC probe. The probe's server is a shell
-# that responds to each request with a single DATA frame with the status SERVING.
+# that responds to each request with SETTINGS, HEADERS and a DATA frame with the status SERVING.
 case_a_pod_has_its_group_its_directories_and_its_hooks() {
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'
