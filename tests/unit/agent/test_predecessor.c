@@ -66,19 +66,21 @@ WRAP(void, jobs_call, struct jobs *jobs, void (*function)(void *, void *), void 
     function(&self, argument);
 }
 
-WRAP(void, core_each_member, const struct core *core, core_member_visit visit, void *context)
+WRAP(const struct core_member *, core_next_member, struct core_members_walk *walk)
 {
-    const struct wire_member record = {.name = bytes_of_string("m2")};
-    const struct wire_problem problem = {.reason = bytes_of_string(published.reason),
-                                         .message = bytes_of_string(published.message)};
-    (void)core;
-    (void)visit(context, &(struct core_member){.node = 2,
-                                               .record = &record,
-                                               .status = example->is_down ? CORE_MEMBER_DEAD
-                                                                          : CORE_MEMBER_ALIVE,
-                                               .listed = !example->is_removed,
-                                               .problems = &problem,
-                                               .problems_count = example->published != NULL});
+    static struct wire_member record;
+    static struct wire_problem problem;
+    record = (struct wire_member){.name = bytes_of_string("m2")};
+    problem = (struct wire_problem){.reason = bytes_of_string(published.reason),
+                                    .message = bytes_of_string(published.message)};
+    walk->member =
+        (struct core_member){.node = 2,
+                             .record = &record,
+                             .status = example->is_down ? CORE_MEMBER_DEAD : CORE_MEMBER_ALIVE,
+                             .listed = !example->is_removed,
+                             .problems = &problem,
+                             .problems_count = example->published != NULL};
+    return walk->index++ == 0 ? &walk->member : NULL;
 }
 
 WRAP(int, peer_get, struct jobs *jobs, uint64_t node, const struct peer_target *target,
