@@ -134,6 +134,15 @@ static void mark_config_users(struct marking *marking, const char *config_key)
     }
 }
 
+static bool mentions(struct bytes text, const char *name)
+{
+    const size_t length = strlen(name);
+    for (size_t at = 0; at + length <= text.size_bytes; at++)
+        if (text.data[at] == (uint8_t)name[0] && memcmp(text.data + at, name, length) == 0)
+            return true;
+    return false;
+}
+
 /* Queues the PersistentVolumes that may name a deleted PVC. */
 static void mark_volumes_of(const struct marking *marking, const char *claim_key)
 {
@@ -141,7 +150,7 @@ static void mark_volumes_of(const struct marking *marking, const char *claim_key
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     STORE_OBJECTS_FOREACH (pv, marking->store,
                            model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
-        if (memmem(pv->body.data, pv->body.size_bytes, name, strlen(name)) != NULL)
+        if (mentions(pv->body, name))
             mark(marking, pv);
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
 #include "model/encoding/json_parser.h"
@@ -200,7 +201,9 @@ static void write_revision(const struct object_writer *writer, const struct subj
         return;
     size_t size_bytes = 0;
     MEM_AUTO char *text = model_dump_generated(document, &size_bytes);
-    const char *place = memmem(text, size_bytes, SPEC_PLACEHOLDER, strlen(SPEC_PLACEHOLDER));
+    const char *place = text;
+    while (!string_has_prefix(place, SPEC_PLACEHOLDER))
+        place++;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t body = BUF_INIT;
     buf_append(&body, text, (size_t)(place - text) + strlen("\"spec\":"));

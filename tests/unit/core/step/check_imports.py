@@ -18,7 +18,7 @@ import sys
 EVERYWHERE = None
 # Symbols (a trailing * matches the rest), the modules that may import them, and why that keeps the core pure.
 ALLOWED = [
-    ("bcmp memchr memcmp memcpy memmem memmove memset strchr strcmp strcspn strlen strncat strncmp strrchr", EVERYWHERE,
+    ("bcmp memchr memcmp memcpy memmove memset strchr strcmp strcspn strlen strncat strncmp strrchr", EVERYWHERE,
      "work on memory that is handed in"),
     ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"model", "acme", "base/pod_rules"}, "the same, for text from users"),
     ("snprintf vsnprintf", EVERYWHERE,
