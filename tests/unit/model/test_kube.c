@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "model/kube/shoal.h"
+#include "model/load.h"
 
 #define JSON(...) bytes_of_string(#__VA_ARGS__)
 
@@ -63,6 +64,30 @@ struct object {
     struct memo *memo;
 };
 
+START_TEST(an_ignored_field_may_have_any_type)
+{
+    static const char *const parts[][2] = {{"ownerReferences: [{name: 1}]", ""},
+                                           {"", "limits: {storage: 1024}"}};
+    buf_auto_t text = BUF_INIT;
+    struct model_objects objects;
+    struct model_issues issues;
+    buf_printf(&text,
+               "apiVersion: apps/v1\nkind: StatefulSet\nmetadata: {name: a}\n"
+               "spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, "
+               "spec: {containers: [{name: a, image: a}]}}, volumeClaimTemplates: [{"
+               "metadata: {name: a, %s}, spec: {accessModes: [ReadWriteOnce], "
+               "resources: {requests: {storage: 1024}, %s}}}]}",
+               parts[_i][0], parts[_i][1]);
+    ck_assert_int_eq(
+        model_load(text.data, text.size_bytes, "default", &MODEL_LIMITS_DEFAULT, &objects, &issues),
+        0);
+    KUBE_LOCAL(stateful_set, set, model_object_body(&objects.items[0]));
+    ck_assert_pstr_eq(set->invalid_field, NULL);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+}
+END_TEST
+
 START_TEST(damaged_text_is_safe)
 {
     const struct bytes whole = POD;
@@ -111,6 +136,7 @@ int main(void)
     tcase_add_test(tcase, every_class_of_field_is_decoded);
     tcase_add_test(tcase, a_missing_field_has_its_default);
     tcase_add_loop_test(tcase, an_invalid_field_is_named_and_skipped, 0, 6);
+    tcase_add_loop_test(tcase, an_ignored_field_may_have_any_type, 0, 2);
     tcase_add_test(tcase, damaged_text_is_safe);
     tcase_add_test(tcase, a_value_is_shared_until_it_is_evicted);
     suite_add_tcase(suite, tcase);
