@@ -73,6 +73,8 @@ bool core_namespace_is_blocked(const struct core *core, const char *namespace_na
 /* Returns how many reads have omitted a quarantined object. If the count increases while you make a
  * decision, do not act on that decision. */
 uint64_t core_hidden_count(const struct core *core);
+/* Returns a number that changes with any object, or 0 while a quarantine may hide one. */
+uint64_t core_objects_epoch(const struct core *core);
 
 /* Like `core_object` and `core_each_object_after`, but including quarantined objects, so that they
  * can be shown, edited and deleted. Such a body may only be parsed as JSON. */

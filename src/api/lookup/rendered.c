@@ -14,7 +14,6 @@
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "shoal/quarantine.h"
-#include "store/quarantine.h"
 
 /* An entry that was used this recently is not evicted. A list that is larger than the cache would
  * otherwise displace each entry before it is used again. */
@@ -149,7 +148,7 @@ struct rendered_entry {
     struct rendered *text;
     char *other_key;
     uint64_t other_stamp;
-    uint64_t epoch;      /* The `store_objects_epoch` at which all inputs were last compared. */
+    uint64_t epoch;      /* The `core_objects_epoch` at which all inputs were last compared. */
     bool is_expected;    /* A quick hit is being checked. */
     size_t inputs_bytes; /* The inputs follow this struct. */
     size_t size_bytes;
@@ -226,7 +225,7 @@ static bool starts_with_inputs(const struct rendered_entry *entry, struct bytes 
 
 static struct rendered *use_entry(struct api *api, struct rendered_entry *entry)
 {
-    entry->epoch = store_objects_epoch(core_store(api->host.core));
+    entry->epoch = core_objects_epoch(api->host.core);
     entry->is_expected = false;
     entry->used_boot_ms = api_now(api).boot_ms;
     TAILQ_REMOVE(&api->rendered->by_use, entry, by_use);
@@ -251,8 +250,7 @@ static struct rendered *find_current(struct api *api, const char *key, struct by
 struct rendered *rendered_find_quickly(struct api *api, const char *key, struct bytes first_inputs)
 {
     struct rendered_entry *entry = find_entry(api, key);
-    if (entry == NULL || entry->epoch == 0 ||
-        entry->epoch != store_objects_epoch(core_store(api->host.core)) ||
+    if (entry == NULL || entry->epoch == 0 || entry->epoch != core_objects_epoch(api->host.core) ||
         !starts_with_inputs(entry, first_inputs))
         return NULL;
     entry->is_expected = CHECKS_HITS;

@@ -270,6 +270,11 @@ bool core_is_in_safe_mode(const struct core *core)
     return core->config.safe_mode;
 }
 
+uint64_t core_objects_epoch(const struct core *core)
+{
+    return store_objects_epoch(core->store);
+}
+
 uint64_t core_hidden_count(const struct core *core)
 {
     return store_hidden_count(core->store);
