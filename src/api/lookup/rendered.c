@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "changes/notes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -159,6 +160,7 @@ struct rendered_cache {
     RB_HEAD(rendered_entries, rendered_entry) by_key;
     TAILQ_HEAD(, rendered_entry) by_use; /* The least recently used one is first. */
     size_t size_bytes;
+    boot_ms_t trimmed_boot_ms;
 };
 
 TREE_GENERATE_BY_STRING(rendered_entries, rendered_entry, by_key, key)
@@ -183,6 +185,12 @@ static uint64_t stamp_at(const struct api *api, const char *key)
     return key[0] != '\0' ? rendered_stamp(api, core_get(api->host.core, key)) : 0;
 }
 
+/* Saves a look at the clock for each object. */
+static boot_ms_t recent_boot_ms(const struct api *api)
+{
+    return max_u64(api->rendered->trimmed_boot_ms, api->iteration_began_us / 1000);
+}
+
 static void evict(struct rendered_cache *cache, struct rendered_entry *entry)
 {
     RB_REMOVE(rendered_entries, &cache->by_key, entry);
@@ -200,7 +208,7 @@ static bool shrink(struct api *api, size_t limit_bytes, uint64_t unused_ms)
     struct rendered_cache *cache = api->rendered;
     while (cache != NULL && cache->size_bytes > limit_bytes) {
         struct rendered_entry *oldest = TAILQ_FIRST(&cache->by_use);
-        if (unused_ms > 0 && oldest->used_boot_ms + unused_ms > api_now(api).boot_ms)
+        if (unused_ms > 0 && oldest->used_boot_ms + unused_ms > recent_boot_ms(api))
             return false;
         evict(cache, oldest);
     }
@@ -227,7 +235,7 @@ static struct rendered *use_entry(struct api *api, struct rendered_entry *entry)
 {
     entry->epoch = core_objects_epoch(api->host.core);
     entry->is_expected = false;
-    entry->used_boot_ms = api_now(api).boot_ms;
+    entry->used_boot_ms = recent_boot_ms(api);
     TAILQ_REMOVE(&api->rendered->by_use, entry, by_use);
     TAILQ_INSERT_TAIL(&api->rendered->by_use, entry, by_use);
     return rendered_hold(entry->text);
@@ -306,8 +314,10 @@ struct presented rendered_add(struct api *api, const struct model_kind_info *kin
     return item;
 }
 
-void rendered_cache_tick(struct api *api)
+void rendered_cache_trim(struct api *api, boot_ms_t now_boot_ms)
 {
+    if (api->rendered != NULL)
+        api->rendered->trimmed_boot_ms = now_boot_ms;
     (void)shrink(api, 0, RENDERED_KEEP_MS);
 }
 

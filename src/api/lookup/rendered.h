@@ -70,7 +70,7 @@ struct rendered *rendered_find_quickly(struct api *api, const char *key, struct 
  * names an object that is also an input, but is known only after rendering. */
 struct presented rendered_add(struct api *api, const struct model_kind_info *kind, const char *key,
                               struct bytes inputs, const char *other_key, json_t *tree);
-void rendered_cache_tick(struct api *api);
+void rendered_cache_trim(struct api *api, boot_ms_t now_boot_ms);
 void rendered_cache_free(struct api *api);
 
 #endif

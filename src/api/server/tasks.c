@@ -143,7 +143,6 @@ static const struct {
     {definitions_tick, definitions_deadline},
     {webhooks_tick, webhooks_deadline},
     {remainders_tick, remainders_deadline},
-    {rendered_cache_tick, NULL},
     {watches_tick, watches_deadline},
 };
 

@@ -79,6 +79,7 @@ void changes_tick(struct api *api)
     }
     (void)changes_flush(api);
     change_log_trim(api->change_log, now);
+    rendered_cache_trim(api, now.boot_ms);
 }
 
 boot_ms_t changes_deadline(const struct api *api)

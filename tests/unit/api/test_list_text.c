@@ -154,6 +154,7 @@ START_TEST(the_cache_is_bounded_and_forgets)
 {
     enum { VALUE_BYTES = 1 << 20, FITTING_COUNT = RENDERED_BYTES_MAX / VALUE_BYTES - 1 };
     json_auto_t *tree = json_pack("{s:o}", "a", json_sprintf("%*s", VALUE_BYTES, ""));
+    (void)work_has_budget(rig.api); /* As a list does. */
     for (int round = 0; round < 3; round++) {
         for (int i = 0; i < FITTING_COUNT + 2; i++) {
             const char key[] = {(char)('a' + i), '\0'};
