@@ -356,16 +356,8 @@ const struct store *core_store(const struct core *core);
 /* Returns NULL if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */
 const struct store_object *core_get(const struct core *core, const char *key);
 
-/* Returns false if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */
-bool core_object(const struct core *core, const char *key, struct store_object *ret_object);
-/* Visits the objects whose keys start with `prefix` ("" for all), in key order. The callback
- * returns false to stop. */
+/* Returns false to stop. */
 typedef bool (*core_object_visit)(void *context, const struct store_object *object);
-void core_each_object(const struct core *core, const char *prefix, core_object_visit visit,
-                      void *context);
-/* Like `core_each_object`, but starts after the key `after`; "" starts at the beginning. */
-void core_each_object_after(const struct core *core, const char *prefix, const char *after,
-                            core_object_visit visit, void *context);
 /* Returns the resourceVersion that clients see: the object's version, or a later one if its
  * assignments have changed since (store/revision.h). A write may use either as its precondition.
  * O(log n). */
@@ -453,9 +445,6 @@ struct core_members_walk {
 };
 const struct core_member *core_next_member(struct core_members_walk *walk);
 
-typedef bool (*core_member_visit)(void *context, const struct core_member *member);
-/* Visits all members in node ID order, including this node and dead ones. */
-void core_each_member(const struct core *core, core_member_visit visit, void *context);
 /* Returns false if the node is unknown. */
 bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member);
 /* Returns true if all members support this wire schema version. Dead members count; those that left
@@ -479,15 +468,8 @@ bool core_is_banned(const struct core *core, uint64_t node);
 /* Builds the key of a node's removal, and returns `ret_key`. */
 const char *core_removal_key(uint64_t node, char ret_key[static CORE_REMOVAL_KEY_BYTES]);
 
-/* Visits the assignments that are not stale, ordered by workload, ordinal, node and pod. */
+/* Returns false to stop. */
 typedef bool (*core_assignment_visit)(void *context, const struct wire_assignment *assignment);
-void core_each_assignment(const struct core *core, core_assignment_visit visit, void *context);
-void core_each_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
-                             core_assignment_visit visit, void *context);
-void core_each_assignment_after(const struct core *core, const struct store_assignment_cursor *place,
-                                core_assignment_visit visit, void *context);
-void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
-                                  core_assignment_visit visit, void *context);
 /* Visits the assignments of each workload in the namespace whose name is a prefix of `pod_name`.
  * O(workloads). */
 void core_each_assignment_by_name(const struct core *core, const char *namespace_name,

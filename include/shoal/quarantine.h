@@ -24,8 +24,8 @@
 
 /* Returns the crash trail, which lives as long as the core. */
 const struct trail *core_trail(const struct core *core);
-/* Call these before and after processing the object `key`, which need not exist. `core_each_object`
- * and `core_each_version` already do so for their visitors. */
+/* Call these before and after processing the object `key`, which need not exist.
+ * CORE_OBJECTS_FOREACH and `core_each_version` already do so for their visitors. */
 void core_enter(const struct core *core, const char *key);
 void core_leave(const struct core *core);
 /* Like `core_enter`, for a client's request to write `key` at `wall_ms`. If the agent crashes, no
@@ -76,10 +76,8 @@ uint64_t core_hidden_count(const struct core *core);
 /* Returns a number that changes with any object, or 0 while a quarantine may hide one. */
 uint64_t core_objects_epoch(const struct core *core);
 
-/* Like `core_object` and `core_each_object_after`, but including quarantined objects, so that they
+/* Like `core_get`, but including quarantined objects, so that they
  * can be shown, edited and deleted. Such a body may only be parsed as JSON. */
 bool core_raw_object(const struct core *core, const char *key, struct store_object *ret_object);
-void core_each_raw_object_after(const struct core *core, const char *prefix, const char *after,
-                                core_object_visit visit, void *context);
 
 #endif

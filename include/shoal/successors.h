@@ -24,8 +24,4 @@ typedef void (*core_takeover_visit)(void *context, const struct wire_assignment 
 bool core_each_takeover(struct core *core, struct core_slot_cursor *cursor,
                         core_takeover_visit visit, void *context);
 
-/* Visits the workload's assignments that are stale because their nodes have failed. */
-void core_each_stale_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
-                                   core_assignment_visit visit, void *context);
-
 #endif

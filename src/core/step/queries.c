@@ -34,26 +34,12 @@ const struct store_object *core_get(const struct core *core, const char *key)
     return store_object(core->store, key);
 }
 
-bool core_object(const struct core *core, const char *key, struct store_object *ret_object)
-{
-    const struct store_object *object = store_object(core->store, key);
-    if (object != NULL)
-        memcpy(ret_object, object, sizeof(*ret_object));
-    return object != NULL;
-}
-
 bool core_raw_object(const struct core *core, const char *key, struct store_object *ret_object)
 {
     const struct store_object *object = store_raw_object(core->store, key);
     if (object != NULL)
         memcpy(ret_object, object, sizeof(*ret_object));
     return object != NULL;
-}
-
-void core_each_raw_object_after(const struct core *core, const char *prefix, const char *after,
-                                core_object_visit visit, void *context)
-{
-    store_each_raw_object_after(core->store, prefix, after, visit, context);
 }
 
 bool core_is_deleted(const struct core *core, const char *key, const uint8_t uid[static 16])
@@ -64,18 +50,6 @@ bool core_is_deleted(const struct core *core, const char *key, const uint8_t uid
 uint64_t core_deleted_version(const struct core *core, const char *key)
 {
     return store_deleted_version(core->store, key);
-}
-
-void core_each_object(const struct core *core, const char *prefix, core_object_visit visit,
-                      void *context)
-{
-    store_each_object(core->store, prefix, visit, context);
-}
-
-void core_each_object_after(const struct core *core, const char *prefix, const char *after,
-                            core_object_visit visit, void *context)
-{
-    store_each_object_after(core->store, prefix, after, visit, context);
 }
 
 uint64_t core_revision(const struct core *core, const struct store_object *object)
@@ -115,30 +89,6 @@ bool core_synced(const struct core *core)
 uint64_t core_hlc(const struct core *core)
 {
     return store_hlc(core->store);
-}
-
-void core_each_assignment(const struct core *core, core_assignment_visit visit, void *context)
-{
-    store_each_assignment(core->store, visit, context);
-}
-
-void core_each_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
-                             core_assignment_visit visit, void *context)
-{
-    store_each_assignment_of(core->store, workload_uid, visit, context);
-}
-
-void core_each_assignment_after(const struct core *core,
-                                const struct store_assignment_cursor *place,
-                                core_assignment_visit visit, void *context)
-{
-    store_each_assignment_after(core->store, place, visit, context);
-}
-
-void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
-                                  core_assignment_visit visit, void *context)
-{
-    store_each_assignment_of_slot(core->store, slot, visit, context);
 }
 
 void core_each_assignment_by_name(const struct core *core, const char *namespace_name,
@@ -188,13 +138,6 @@ static bool visit_stale(void *context, const struct store_assignment_brief *brie
     const struct wire_assignment *assignment =
         store_assignment(stale->store, brief->node, brief->pod_uid);
     return assignment == NULL || stale->visit(stale->context, assignment);
-}
-
-void core_each_stale_assignment_of(const struct core *core, const uint8_t workload_uid[static 16],
-                                   core_assignment_visit visit, void *context)
-{
-    struct stale_visit stale = {core->store, visit, context};
-    store_each_stale_assignment_brief_of(core->store, workload_uid, visit_stale, &stale);
 }
 
 const char *core_why_pending(struct core *core, const uint8_t workload_uid[static 16],
@@ -424,13 +367,6 @@ static struct core_member member_of_view(const struct core *core, const struct m
                              : store_node_seq(core->store, view->node, view->record->generation);
     digests_seen(core, view->node, &member.digest_equal_boot_ms, &member.digest_differs_boot_ms);
     return member;
-}
-
-void core_each_member(const struct core *core, core_member_visit visit, void *context)
-{
-    CORE_MEMBERS_FOREACH (member, core)
-        if (!visit(context, member))
-            return;
 }
 
 const struct core_member *core_next_member(struct core_members_walk *walk)

@@ -96,32 +96,6 @@ const struct store_object *store_next_object(struct store_objects_walk *walk)
     return NULL;
 }
 
-static void each_object(const struct store *store, const char *prefix, const char *after, bool raw,
-                        store_object_visit visit, void *context)
-{
-    STORE_OBJECTS_FOREACH (object, store, prefix, .after = after, .is_raw = raw)
-        if (!visit(context, object))
-            return;
-}
-
-void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,
-                       void *context)
-{
-    each_object(store, prefix, "", false, visit, context);
-}
-
-void store_each_object_after(const struct store *store, const char *prefix, const char *after,
-                             store_object_visit visit, void *context)
-{
-    each_object(store, prefix, after, false, visit, context);
-}
-
-void store_each_raw_object_after(const struct store *store, const char *prefix, const char *after,
-                                 store_object_visit visit, void *context)
-{
-    each_object(store, prefix, after, true, visit, context);
-}
-
 size_t store_count_objects(const struct store *store, const char *prefix, size_t count_max)
 {
     size_t count = 0;

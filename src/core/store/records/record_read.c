@@ -87,21 +87,6 @@ void store_each_node(const struct store *store, store_node_visit visit, void *co
     }
 }
 
-void store_each_assignment(const struct store *store, store_assignment_visit visit, void *context)
-{
-    store_each_assignment_after(store, &(struct store_assignment_cursor){.node = 0}, visit,
-                                context);
-}
-
-void store_each_assignment_after(const struct store *store,
-                                 const struct store_assignment_cursor *place,
-                                 store_assignment_visit visit, void *context)
-{
-    STORE_ASSIGNMENTS_FOREACH (assignment, store, .after = place)
-        if (!visit(context, assignment))
-            return;
-}
-
 /* Moves to `probe`, or behind the cursor `walk->after` if there is one. */
 static void walk_seek(struct store_assignments_walk *walk, const struct index *index,
                       struct record_probe probe)
@@ -234,48 +219,6 @@ const struct store_assignment_brief *store_next_brief(struct store_assignments_w
     return &walk->brief;
 }
 
-void store_each_assignment_brief_of(const struct store *store,
-                                    const uint8_t workload_uid[static 16],
-                                    store_assignment_brief_visit visit, void *context)
-{
-    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload_uid)
-        if (!visit(context, assignment))
-            return;
-}
-
-void store_each_stale_assignment_brief_of(const struct store *store,
-                                          const uint8_t workload_uid[static 16],
-                                          store_assignment_brief_visit visit, void *context)
-{
-    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload_uid, .is_stale = true)
-        if (!visit(context, assignment))
-            return;
-}
-
-void store_each_assignment_brief_of_slot(const struct store *store, const struct wire_slot *slot,
-                                         store_assignment_brief_visit visit, void *context)
-{
-    STORE_BRIEFS_FOREACH (assignment, store, .slot = slot)
-        if (!visit(context, assignment))
-            return;
-}
-
-void store_each_assignment_of(const struct store *store, const uint8_t workload_uid[static 16],
-                              store_assignment_visit visit, void *context)
-{
-    STORE_ASSIGNMENTS_FOREACH (assignment, store, .workload_uid = workload_uid)
-        if (!visit(context, assignment))
-            return;
-}
-
-void store_each_assignment_of_slot(const struct store *store, const struct wire_slot *slot,
-                                   store_assignment_visit visit, void *context)
-{
-    STORE_ASSIGNMENTS_FOREACH (assignment, store, .slot = slot)
-        if (!visit(context, assignment))
-            return;
-}
-
 /* A pod's name starts with its workload's name. If that was truncated, at least this many bytes
  * remain. */
 #define PREFIX_BYTES_MAX 32
@@ -350,14 +293,6 @@ const struct wire_assignment *store_next_of_node(struct store_assignments_walk *
     const uint32_t id = node_walk_next(walk);
     return id != INDEX_NONE ? record_reader_assignment_transient(walk->store, id, &walk->assignment)
                             : NULL;
-}
-
-void store_each_assignment_of_node(const struct store *store, uint64_t node,
-                                   store_assignment_visit visit, void *context)
-{
-    STORE_NODE_ASSIGNMENTS_FOREACH (assignment, store, node)
-        if (!visit(context, assignment))
-            return;
 }
 
 void store_each_workload_of_node(const struct store *store, uint64_t node,

@@ -76,9 +76,6 @@ typedef bool (*store_assignment_visit)(void *context, const struct wire_assignme
 typedef bool (*store_decline_visit)(void *context, const struct wire_decline *decline,
                                     boot_ms_t until_boot_ms);
 
-/* Visits assignments in (workload UID, ordinal, node, pod UID) order. Each is valid until the
- * callback returns. */
-void store_each_assignment(const struct store *store, store_assignment_visit visit, void *context);
 /* A position in assignment order that stays valid across changes. A zeroed cursor is the start. */
 struct store_assignment_cursor {
     uint8_t workload_uid[16];
@@ -86,14 +83,6 @@ struct store_assignment_cursor {
     uint64_t node;
     uint8_t pod_uid[16];
 };
-void store_each_assignment_after(const struct store *store,
-                                 const struct store_assignment_cursor *place,
-                                 store_assignment_visit visit, void *context);
-void store_each_assignment_of(const struct store *store, const uint8_t workload_uid[static 16],
-                              store_assignment_visit visit, void *context);
-/* Visits only one slot, without scanning the others. */
-void store_each_assignment_of_slot(const struct store *store, const struct wire_slot *slot,
-                                   store_assignment_visit visit, void *context);
 /* Visits the assignments of each workload in the namespace whose name is a prefix of `pod_name`.
  * NULL selects all workloads. O(workloads). */
 void store_each_assignment_by_name(const struct store *store, const char *namespace_name,
@@ -101,7 +90,7 @@ void store_each_assignment_by_name(const struct store *store, const char *namesp
                                    void *context);
 /* The fields of an assignment that placement needs. */
 struct store_assignment_brief {
-    const uint8_t *pod_uid; /* 16 bytes; valid until the callback returns. */
+    const uint8_t *pod_uid; /* 16 bytes; valid for one iteration. */
     uint64_t node;
     uint32_t ordinal;
     enum wire_assignment_state state;
@@ -116,22 +105,6 @@ struct store_assignment_brief {
     uint64_t admission, mutation;
     wall_ms_t created_wall_ms, ready_wall_ms;
 };
-typedef bool (*store_assignment_brief_visit)(void *context,
-                                             const struct store_assignment_brief *assignment);
-/* Like `store_each_assignment_of`, but about 10x faster because it decodes fewer fields. */
-void store_each_assignment_brief_of(const struct store *store,
-                                    const uint8_t workload_uid[static 16],
-                                    store_assignment_brief_visit visit, void *context);
-/* Visits the assignments that are hidden because their nodes are dead. */
-void store_each_stale_assignment_brief_of(const struct store *store,
-                                          const uint8_t workload_uid[static 16],
-                                          store_assignment_brief_visit visit, void *context);
-/* Visits only one slot, without scanning the others. */
-void store_each_assignment_brief_of_slot(const struct store *store, const struct wire_slot *slot,
-                                         store_assignment_brief_visit visit, void *context);
-/* Visits a node's assignments in pod UID order, including stale ones. */
-void store_each_assignment_of_node(const struct store *store, uint64_t node,
-                                   store_assignment_visit visit, void *context);
 /* Visits the workload UID of each of a node's assignments, including stale ones. */
 typedef void (*store_workload_visit)(void *context, const uint8_t workload_uid[static 16]);
 void store_each_workload_of_node(const struct store *store, uint64_t node,

@@ -3,8 +3,8 @@
 
 #include "store/objects.h"
 
-/* Counts the objects that `store_each_object` would visit, but stops at `count_max`, which must not
- * be 0. O(log n + the result). */
+/* Counts the objects that STORE_OBJECTS_FOREACH would visit, but stops at `count_max`, which must
+ * not be 0. O(log n + the result). */
 size_t store_count_objects(const struct store *store, const char *prefix, size_t count_max);
 
 #endif

@@ -90,14 +90,8 @@ const struct store_object *store_object_by_uid(const struct store *store,
  * scans the keys that start with `prefix` for a tombstone or losing version. */
 const char *store_key_of_uid(const struct store *store, const char *prefix,
                              const uint8_t uid[static 16]);
-/* Visits the objects whose key starts with `prefix`, in key order. The callback returns false to
- * stop. */
+/* Returns false to stop. */
 typedef bool (*store_object_visit)(void *context, const struct store_object *object);
-void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,
-                       void *context);
-/* Like `store_each_object`, but starts after the key `after`, which may be "". */
-void store_each_object_after(const struct store *store, const char *prefix, const char *after,
-                             store_object_visit visit, void *context);
 /* Returns the resourceVersion that clients see. It increases when the object or its assignments
  * change. O(log n). */
 uint64_t store_revision(const struct store *store, const struct store_object *object);

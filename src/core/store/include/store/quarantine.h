@@ -23,16 +23,14 @@ uint64_t store_hidden_count(const struct store *store);
  * may hide one. */
 uint64_t store_objects_epoch(const struct store *store);
 
-/* Like `store_object` and `store_each_object_after`, but include quarantined objects. */
+/* Like `store_object`, but includes quarantined objects. */
 const struct store_object *store_raw_object(const struct store *store, const char *key);
-void store_each_raw_object_after(const struct store *store, const char *prefix, const char *after,
-                                 store_object_visit visit, void *context);
 /* Returns true if the version is current or in the history of `key`, quarantined or not. */
 bool store_holds_version(const struct store *store, const char *key,
                          const struct wire_version *version);
 
 /* `store_enter` records in the crash trail that the current version of `key` is being processed,
- * until `store_leave`. `store_each_object` and `store_each_version` call them around their
+ * until `store_leave`. STORE_OBJECTS_FOREACH and `store_each_version` call them around their
  * visitors; other code must do so itself. */
 void store_enter(const struct store *store, const char *key);
 void store_leave(const struct store *store);
