@@ -68,3 +68,11 @@ bool model_toleration_matches(const struct kube_toleration *toleration, const ch
     return toleration->operator== KUBE_TOLERATION_OPERATOR_EXISTS ||
            strcmp(toleration->value, taint_value) == 0;
 }
+
+bool model_strings_contain(const struct model_strings *strings, const char *text)
+{
+    KUBE_FOREACH (item, *strings)
+        if (strcmp(item, text) == 0)
+            return true;
+    return false;
+}

@@ -117,11 +117,3 @@ json_t *model_pairs_json(const struct model_pairs *pairs)
         (void)json_object_set_new(object, pair.key, json_string(pair.value));
     return object;
 }
-
-bool model_strings_contain(const struct model_strings *strings, const char *text)
-{
-    KUBE_FOREACH (item, *strings)
-        if (strcmp(item, text) == 0)
-            return true;
-    return false;
-}

@@ -237,13 +237,6 @@ static int reserve_space(struct pull *pull, struct error *error)
     return 0;
 }
 
-int pull_exceeds_room(const struct pull *pull, struct error *error)
-{
-    return error_set(error, ERROR_NO_SPACE,
-                     "the image needs more than the %llu MB that are available for prefetching",
-                     (unsigned long long)(pull->options.prefetch.bytes_max / 1000000));
-}
-
 static void *get_layers(void *context)
 {
     struct pull *pull = context;

@@ -375,3 +375,10 @@ int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *er
     holds_end(holds, id);
     return result;
 }
+
+int pull_exceeds_room(const struct pull *pull, struct error *error)
+{
+    return error_set(error, ERROR_NO_SPACE,
+                     "the image needs more than the %llu MB that are available for prefetching",
+                     (unsigned long long)(pull->options.prefetch.bytes_max / 1000000));
+}
