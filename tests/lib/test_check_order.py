@@ -62,6 +62,13 @@ class CheckOrder(unittest.TestCase):
         self.write("src/core/store/more.c", define("more", "step();"))
         self.assert_fails("src/core/store/more.c: uses step")
 
+    def test_other_layers_need_no_order_but_have_no_cycles(self):
+        self.write("src/node/disk/a.c", define("a", "b();"))
+        self.write("src/node/disk/b.c", define("b"))
+        self.assert_passes()
+        self.write("src/node/disk/b.c", define("b", "a();"))
+        self.assert_fails("new in a cycle of 2 files")
+
     def test_order_covers_exactly_the_files(self):
         self.write("src/agent/new/new.c", define("new"))
         self.assert_fails("src/agent/new/new.c: has no place")
