@@ -26,6 +26,6 @@ subdir('bench/load')
 subdir('cluster/planted')
 alias_target('test-tools', load_exe, planted_exe, repository_tool)
 
-foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_record.py']
+foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_check_owners.py', 'lib/test_record.py']
   test(script, find_program('python3'), args: files(script), suite: 'unit', timeout: 60)
 endforeach

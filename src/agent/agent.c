@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <malloc.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -398,38 +397,22 @@ static void free_all(struct agent *agent)
     health_free(agent);
     cluster_free(agent);
     keys_free(agent);
+    mem_free(agent->shutdown);
     seal_identity_fini(&agent->identity);
     mem_free(agent);
 }
 
 /* ---- The process */
 
-static void on_signal(uv_signal_t *signal, int number)
-{
-    struct agent *agent = signal->data;
-    agent_log("%s: stopping the agent; its pods keep running and the next agent will adopt them",
-              number == SIGTERM ? "SIGTERM" : "SIGINT");
-    shutdown_stop_agent(agent);
-}
-
-static void stop_on_signal(struct agent *agent, uv_signal_t *signal, int number)
-{
-    ASSERT(uv_signal_init(agent->loop, signal) == 0);
-    signal->data = agent;
-    (void)uv_signal_start(signal, on_signal, number);
-}
-
 static void init_all(struct agent *agent)
 {
     iterations_open(&agent->iterations, agent->loop);
     agent_timer_init(agent, &agent->left_timer);
-    stop_on_signal(agent, &agent->sigterm, SIGTERM);
-    stop_on_signal(agent, &agent->sigint, SIGINT);
     shutdown_init(agent);
     stepper_init(agent);
     submits_init(agent);
     health_init(agent);
-    agent->keys = MEM_NEW(struct keys);
+    keys_init(agent);
     cluster_init(agent);
     state_init(agent);
     listeners_init(agent);

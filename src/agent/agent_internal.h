@@ -37,8 +37,6 @@ struct agent {
     const struct agent_options *options;
     uv_loop_t *loop;
     struct iterations iterations;
-    uv_prepare_t dispatcher;
-    uint32_t due; /* A bit for each `agent_work`. */
 
     /* This node. */
     char name[254];
@@ -50,7 +48,6 @@ struct agent {
     struct address local_address;         /* On this host. Differs from `advertise` behind NAT. */
     struct address seeds[CORE_SEEDS_MAX]; /* Through which it joins (cluster/seeds.h). */
     size_t seeds_count;
-    struct agent_pods pod_table;
     bool serves_api;  /* The API accepts clients. */
     bool serves_http; /* The cluster has Ingresses, which the ingress proxy serves. */
 
@@ -66,7 +63,16 @@ struct agent {
     struct jobs *jobs;
     struct csi *csi;
 
-    /* The subsystems. */
+    /* Startup and shutdown. */
+    boot_ms_t opened_boot_ms;
+    bool has_left;
+    /* Another host has taken over this node's identity, so pods must stop when the agent does. */
+    bool displaced;
+    bool closing;
+    bool shut_down;     /* Shutting down; the core is no longer stepped. */
+    struct error fatal; /* The error that stopped the event loop, if any. */
+
+    /* Private from here on: only one directory may use each member (scripts/checks/owners). */
     struct stepper *stepper;
     struct submits *submits;
     struct health *health;
@@ -89,27 +95,21 @@ struct agent {
     struct scrapes *scrapes;              /* NULL unless pods are being scraped. */
     struct mlflow_export *mlflow_exports; /* Exports in progress. */
     LIST_HEAD(, https_stream) https_streams;
-
-    /* Startup and shutdown state. */
-    boot_ms_t opened_boot_ms;
-    bool stepping;
-    /* While the node has not confirmed that no clone of it is running, it sends only to the last
-     * node that sent it a stream message, if any. The check is NULL afterward. */
-    struct identity_check *identity_check;
-    uint64_t identity_caller;
-    uv_timer_t sweep_timer, usage_timer;
-    boot_ms_t usage_boot_ms; /* When pod usage was last reported. */
+    struct agent_pods pod_table;
     struct history_file *history_file;
-    bool leaves, has_left;
-    uv_timer_t left_timer; /* Stops the agent after it has left the cluster. */
-    /* Another host has taken over this node's identity, so pods must stop when the agent does. */
-    bool displaced;
-    uv_signal_t sigterm, sigint, shutdown_signal;
-    uv_timer_t shutdown_timer;
-    boot_ms_t release_until_boot_ms; /* See `shutdown_stop_agent`; 0 before that is called. */
-    bool closing;
-    bool shut_down;     /* Shutting down; the core is no longer stepped. */
-    struct error fatal; /* The error that stopped the event loop, if any. */
+    bool stepping;
+    bool leaves; /* The Ingress ports are closing. */
+    uv_timer_t usage_timer;
+    boot_ms_t usage_boot_ms; /* When pod usage was last reported. */
+
+    /* Private to the files of this directory. */
+    struct shutdown *shutdown;
+    uv_prepare_t dispatcher;
+    uint32_t due; /* A bit for each `agent_work`. */
+    uv_timer_t sweep_timer;
+    uv_timer_t left_timer;         /* Stops the agent after it has left the cluster. */
+    boot_ms_t device_scan_boot_ms; /* When the running scan began; 0 if there is none. */
+    LIST_HEAD(, upload) uploads;   /* The image loads in progress. */
 };
 
 struct instant system_now(void);

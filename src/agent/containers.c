@@ -59,8 +59,8 @@ static bool has_final_status(void *user, const char *pod_id)
 static void on_adoption_done(void *user)
 {
     struct agent *agent = user;
-    device_scan_open_plugins(agent);
-    csi_node_open(agent, agent->devices->plugins != NULL);
+    const bool serves_plugins = device_scan_open_plugins(agent);
+    csi_node_open(agent, serves_plugins);
     pods_unpin_unknown(agent);
     step_files_remove_orphans(agent);
     network_start_reconciling(agent);
@@ -248,5 +248,5 @@ void containers_close(struct agent *agent)
     pod_watch_close(agent);
     pods_close(agent);
     csi_node_close(agent);
-    device_scan_close_plugins(agent);
+    devices_close_plugins(agent);
 }

@@ -26,7 +26,7 @@ static void report_device_problems(struct agent *agent)
 {
     buf_auto_t all = BUF_INIT;
     buf_auto_t message = BUF_INIT;
-    device_table_explain(&agent->devices->table, &all);
+    device_table_explain(devices_inventory(agent), &all);
     const size_t first_bytes = strcspn(buf_text(&all), "\n");
     buf_append(&message, all.data, first_bytes);
     if (first_bytes + 1 < all.size_bytes)
@@ -43,10 +43,7 @@ static void run_device_scan(void *context)
 
 static void update_inventory(struct agent *agent, const struct device_table *table)
 {
-    const bool is_first_check =
-        table != NULL && !agent->devices->is_checked && table->gpus_count > 0;
-    const bool has_changed = devices_replace(agent, table) || is_first_check;
-    agent->devices->is_checked = agent->devices->is_checked || table != NULL;
+    const bool has_changed = devices_replace(agent, table);
     if (agent->closing)
         return;
     report_device_problems(agent);
@@ -60,26 +57,25 @@ static void update_inventory(struct agent *agent, const struct device_table *tab
 static void on_device_scan_ended(void *context)
 {
     struct device_scan *scan = context;
-    scan->agent->devices->scan_boot_ms = 0;
+    scan->agent->device_scan_boot_ms = 0;
     update_inventory(scan->agent, &scan->found);
     mem_free(scan);
 }
 
 void device_scan_start(struct agent *agent)
 {
-    struct devices *devices = agent->devices;
     const boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (devices->scan_boot_ms != 0 && now_boot_ms - devices->scan_boot_ms > SCAN_MS_MAX)
+    if (agent->device_scan_boot_ms != 0 && now_boot_ms - agent->device_scan_boot_ms > SCAN_MS_MAX)
         agent_problem(
             agent, PROBLEM_REASON, PROBLEM_ERROR,
             "the GPU driver does not respond; see `dmesg`, and drain and reboot the node");
-    if (devices->scan_boot_ms != 0 || agent->closing)
+    if (agent->device_scan_boot_ms != 0 || agent->closing)
         return;
     struct device_scan *scan = MEM_NEW(struct device_scan);
     scan->agent = agent;
-    scan->previous = &devices->table;
+    scan->previous = devices_inventory(agent);
     if (jobs_start(agent->jobs, run_device_scan, on_device_scan_ended, scan))
-        devices->scan_boot_ms = now_boot_ms;
+        agent->device_scan_boot_ms = now_boot_ms;
     else
         mem_free(scan);
 }
@@ -97,22 +93,15 @@ static void on_plugin_allocation(void *user)
     pods_try_waiting(user);
 }
 
-void device_scan_open_plugins(struct agent *agent)
+bool device_scan_open_plugins(struct agent *agent)
 {
     const struct device_plugins_callbacks callbacks = {agent, on_plugin_devices,
                                                        on_plugin_allocation};
     struct error error = ERROR_INIT;
-    if (device_plugins_open(agent->loop, DEVICE_PLUGINS_DIR, &callbacks, &agent->devices->plugins,
-                            &error) < 0)
+    const bool is_open = devices_open_plugins(agent, &callbacks, &error) == 0;
+    if (!is_open)
         agent_log("device plugins cannot register with this agent: %s", error.message);
     if (devices_replace(agent, NULL))
         labels_report(agent);
-}
-
-void device_scan_close_plugins(struct agent *agent)
-{
-    device_plugins_publish(NULL, &agent->devices->table);
-    device_plugins_close(agent->devices->plugins);
-    agent->devices->plugins = NULL;
-    agent->devices->counts_count = 0; /* They may refer to the names of plugins. */
+    return is_open;
 }

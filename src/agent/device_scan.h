@@ -2,12 +2,14 @@
 #ifndef SHOAL_AGENT_DEVICE_SCAN_H
 #define SHOAL_AGENT_DEVICE_SCAN_H
 
+#include <stdbool.h>
+
 struct agent;
 
 /* Scans the host in a job, unless the previous scan is still running. Requires the runtime. */
 void device_scan_start(struct agent *agent);
-/* Serves device plugins. Call it before any pod starts, and close them before the event loop. */
-void device_scan_open_plugins(struct agent *agent);
-void device_scan_close_plugins(struct agent *agent);
+/* Serves device plugins, or returns false. Call it before any pod starts, and call
+ * `devices_close_plugins` before closing the event loop. */
+bool device_scan_open_plugins(struct agent *agent);
 
 #endif

@@ -10,7 +10,6 @@
 #include "base/share.h"
 #include "builds/builds.h"
 #include "images/blob_server.h"
-#include "images/images_internal.h"
 #include "images/namespace_images.h"
 #include "images/prefetch.h"
 #include "images/prune.h"
@@ -56,7 +55,7 @@ static int admit(struct agent *agent, const char *namespace_name, struct error *
 {
     struct share_usage share = {0};
     const struct upload *upload = NULL;
-    LIST_FOREACH (upload, &agent->images->uploads, entry)
+    LIST_FOREACH (upload, &agent->uploads, entry)
         share_count(&share, strcmp(upload->namespace_name, namespace_name) == 0);
     if (!share_allows(SHARED_UPLOADS, share, 1))
         return error_set(error, ERROR_LIMIT,
@@ -74,7 +73,7 @@ static int host_image_begin(void *context, const char *namespace_name, void **re
     struct upload *upload = MEM_NEW(struct upload);
     struct image_load_options options = {.cancelled = &upload->cancelled};
     upload->agent = agent;
-    LIST_INSERT_HEAD(&agent->images->uploads, upload, entry);
+    LIST_INSERT_HEAD(&agent->uploads, upload, entry);
     if (namespace_name != NULL) {
         (void)snprintf(upload->namespace_name, sizeof(upload->namespace_name), "%s",
                        namespace_name);
@@ -225,7 +224,7 @@ static void host_image_abort(void *context, void *load)
 void image_api_close(struct agent *agent)
 {
     struct upload *upload = NULL;
-    LIST_FOREACH (upload, &agent->images->uploads, entry)
+    LIST_FOREACH (upload, &agent->uploads, entry)
         atomic_store(&upload->cancelled, true);
 }
 

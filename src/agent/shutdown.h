@@ -5,11 +5,7 @@
 
 struct agent;
 
-/* Installs the signal handler. Its handles are closed with the agent's other ones. */
+/* Installs the signal handlers. Their handles are closed with the agent's other ones. */
 void shutdown_init(struct agent *agent);
-/* Stops the agent and leaves its pods running. First gives up the leases of their volumes, so that
- * those do not fail over. A second call does not wait for that. Then asks the peers to wait for the
- * next agent. */
-void shutdown_stop_agent(struct agent *agent);
 
 #endif

@@ -32,6 +32,7 @@ struct backup_pass {
 
 struct backups {
     uv_timer_t timer;
+    uint64_t online_count; /* Numbers the files of online_backup.c. */
     struct backup_pass pass;
     char swept[MODEL_KEY_TEXT_BYTES_MAX]; /* The record that was last checked for a PVC. */
     LIST_HEAD(, batch) batches;           /* The running tasks. */

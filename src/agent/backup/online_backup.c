@@ -8,9 +8,9 @@
 #include "agent_internal.h"
 #include "backup/offline_backup.h"
 #include "backup/operations.h"
+#include "backup_internal.h"
 #include "base/memory.h"
 #include "pool/pool.h"
-#include "state/state_internal.h"
 
 struct backup {
     struct agent *agent;
@@ -57,7 +57,7 @@ static void backup_begin(void *context, bool with_keys,
     backup->done = done;
     backup->user = user;
     (void)snprintf(backup->path, sizeof(backup->path), "%s/backup.%llu", agent->options->data_dir,
-                   (unsigned long long)++agent->state->backups_created_count);
+                   (unsigned long long)++agent->backups->online_count);
     (void)unlink(backup->path); /* May be left over from a killed agent. */
     pool_submit(agent->loop, POOL_BACKUPS, copy_in_worker, copy_done, backup);
 }

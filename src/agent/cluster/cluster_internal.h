@@ -6,6 +6,7 @@
 #include "shoal/core.h"
 
 struct cluster {
+    struct identity_check *check; /* NULL once no clone of this node can be running. */
     uv_timer_t secrets_timer;
     size_t resolving_count;
     bool log_resolve_errors; /* Log the failures of this round of lookups. */

@@ -15,6 +15,7 @@
 #include "keys/keys.h"
 #include "keys/pod_vault.h"
 #include "seal/random.h"
+#include "state/step.h"
 #include "transport/net.h"
 
 /* Disk key that marks this data directory as a rejected copy, so that it cannot take over while the
@@ -41,7 +42,7 @@ static void on_message(void *context, const struct net_origin *from, struct byte
 {
     struct identity_run *run = context;
     identity_check_take(
-        run->agent->identity_check, agent_now().boot_ms,
+        run->agent->cluster->check, agent_now().boot_ms,
         &(struct event){
             .kind = EVENT_STREAM, .node = from->id, .address = from->address, .payload = payload});
 }
@@ -51,7 +52,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
 {
     struct identity_run *run = context;
     (void)to_id;
-    identity_check_take(run->agent->identity_check, agent_now().boot_ms,
+    identity_check_take(run->agent->cluster->check, agent_now().boot_ms,
                         &(struct event){.kind = EVENT_STREAM_FAILED,
                                         .address = *address,
                                         .refused = error->code == ERROR_DENIED});
@@ -65,8 +66,9 @@ void identity_close(struct agent *agent)
     agent->cluster->identity_run = NULL;
     net_close(run->net, NULL, NULL);
     effects_fini(&run->effects);
-    identity_check_free(agent->identity_check);
-    agent->identity_check = NULL;
+    identity_check_free(agent->cluster->check);
+    agent->cluster->check = NULL;
+    stepper_restrict_sends(agent, NULL, 0);
     uv_close((uv_handle_t *)&run->timer, loop_free_data);
 }
 
@@ -94,7 +96,7 @@ static int reject(const struct agent *agent, const struct identity_result *resul
 static void conclude(struct agent *agent)
 {
     struct identity_result result =
-        identity_check_result(agent->identity_check, agent_now().boot_ms);
+        identity_check_result(agent->cluster->check, agent_now().boot_ms);
     if (result.verdict == IDENTITY_UNDECIDED || result.is_unconfirmed)
         return;
     if (result.verdict == IDENTITY_FREE) {
@@ -109,7 +111,7 @@ static void conclude(struct agent *agent)
 static void on_tick(uv_timer_t *timer)
 {
     struct identity_run *run = timer->data;
-    identity_check_tick(run->agent->identity_check, agent_now().boot_ms, &run->effects);
+    identity_check_tick(run->agent->cluster->check, agent_now().boot_ms, &run->effects);
     for (size_t i = 0; i < run->effects.count; i++) {
         const struct effect *effect = &run->effects.items[i];
         struct error error = ERROR_INIT;
@@ -139,8 +141,8 @@ static int begin(struct agent *agent, struct error *error)
                                            .signer = seal_signer(&agent->identity)};
     seal_random_identity(&temporary);
     agent->cluster->temporary_id = temporary.id;
-    int result = net_open_joiner(agent->loop, &agent->keys->cluster, &temporary, &callbacks,
-                                 &run->net, error);
+    int result =
+        net_open_joiner(agent->loop, keys_current(agent), &temporary, &callbacks, &run->net, error);
     seal_identity_fini(&temporary);
     if (result < 0) {
         mem_free(run);
@@ -148,13 +150,14 @@ static int begin(struct agent *agent, struct error *error)
     }
     agent->cluster->identity_run = run;
     run->agent = agent;
-    agent->identity_check = identity_check_new(&config, agent_now().boot_ms);
+    agent->cluster->check = identity_check_new(&config, agent_now().boot_ms);
+    stepper_restrict_sends(agent, agent->cluster->check, 0);
     effects_init(&run->effects);
     loop_timer_init(agent, &run->timer, run);
     (void)uv_timer_start(&run->timer, on_tick, 0, IDENTITY_TICK_MS);
     for (size_t i = 0; i < agent->seeds_count; i++)
-        identity_check_add_peer(agent->identity_check, &agent->seeds[i]);
-    return disk_each(agent->disk, DISK_MEMBERS, restore_member, agent->identity_check, error);
+        identity_check_add_peer(agent->cluster->check, &agent->seeds[i]);
+    return disk_each(agent->disk, DISK_MEMBERS, restore_member, agent->cluster->check, error);
 }
 
 /* Waits for the result of the identity check. The result is undecided if a signal stops the agent
@@ -163,7 +166,7 @@ static struct identity_result await_result(struct agent *agent)
 {
     for (;;) {
         struct identity_result result =
-            identity_check_result(agent->identity_check, agent_now().boot_ms);
+            identity_check_result(agent->cluster->check, agent_now().boot_ms);
         if (result.verdict != IDENTITY_UNDECIDED || agent->closing)
             return result;
         (void)uv_run(agent->loop, UV_RUN_ONCE);
@@ -176,7 +179,7 @@ bool identity_admits_stream(struct agent *agent, uint64_t from_id)
     if (from_id == agent->cluster->temporary_id)
         return false;
     if (run != NULL)
-        agent->identity_caller = from_id;
+        stepper_restrict_sends(agent, agent->cluster->check, from_id);
     return true;
 }
 

@@ -81,7 +81,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
         agent_warn("joining: %s", error.message);
         (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error.message);
     }
-    unsigned rejections_max = join->agent->keys->has_keys ? 1 : REJECTIONS_MAX;
+    unsigned rejections_max = keys_are_known(join->agent) ? 1 : REJECTIONS_MAX;
     if (error.code == ERROR_DENIED && ++join->rejections_count >= rejections_max) {
         join->rejection = error;
         uv_stop(join->agent->loop);
@@ -97,9 +97,9 @@ static void send_request(uv_timer_t *timer)
     if (agent->seeds_count == 0)
         seeds_resolve(agent);
     /* The first join is retried forever, and must not hold up the boot or `systemctl start`. */
-    if (++join->requests_count * REQUEST_INTERVAL_MS > JOIN_STARTUP_MS && !agent->keys->has_keys)
+    if (++join->requests_count * REQUEST_INTERVAL_MS > JOIN_STARTUP_MS && !keys_are_known(agent))
         service_manager_ready("Waiting to join the cluster");
-    if (agent->keys->has_keys && (join->requests_count - 1) * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
+    if (keys_are_known(agent) && (join->requests_count - 1) * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
         (void)error_set(&join->rejection, ERROR_TIMEOUT,
                         "cannot join the cluster: no seed responded");
         uv_stop(agent->loop);
@@ -114,14 +114,14 @@ static void send_request(uv_timer_t *timer)
 
 int join_run(struct agent *agent, struct error *error)
 {
-    if (!agent->keys->has_token)
+    const struct seal_cluster *token = keys_join_token(agent);
+    if (token == NULL)
         return 0;
     struct join *join = MEM_NEW(struct join);
     const struct net_callbacks callbacks = {
         .context = join, .on_stream_message = on_message, .on_stream_failed = on_failed};
     join->agent = agent;
-    if (net_open_joiner(agent->loop, &agent->keys->token, &agent->identity, &callbacks, &join->net,
-                        error) < 0) {
+    if (net_open_joiner(agent->loop, token, &agent->identity, &callbacks, &join->net, error) < 0) {
         mem_free(join);
         return -1;
     }
@@ -131,7 +131,7 @@ int join_run(struct agent *agent, struct error *error)
     while (!join->joined && join->rejection.code == ERROR_NONE && !agent->closing)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
-    if (join->rejection.code != ERROR_NONE && agent->keys->has_keys) {
+    if (join->rejection.code != ERROR_NONE && keys_are_known(agent)) {
         agent_warn("cannot get newer keys with the token (%s); continuing with the keys on disk",
                    join->rejection.message);
     } else if (join->rejection.code != ERROR_NONE) {

@@ -2,12 +2,9 @@
 #define SHOAL_AGENT_IMAGES_INTERNAL_H
 
 #include <jansson.h>
-#include <sys/queue.h>
 
 #include "base/time.h"
 #include "image/image.h"
-
-LIST_HEAD(uploads_list, upload);
 
 struct images {
     struct pulls *pulls;
@@ -19,7 +16,6 @@ struct images {
     bool lacks_space; /* A pull has failed for lack of space since the last automatic prune. */
     uint64_t missing_bytes; /* The least that would let one of those pulls succeed, or 0. */
     bool is_pruning_copies;
-    struct uploads_list uploads; /* The loads that are in progress (image_api.c). */
     json_t *fetch_pods;   /* The keys of the pods that download sources (sources/fetch_pod.c). */
     json_t *used_sources; /* See `source_copy_note_use`. */
 

@@ -1,13 +1,14 @@
 #include "pause_image.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
 #include "base/architecture.h"
-#include "builds/builds_internal.h"
 #include "image/archive.h"
+#include "image/store.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
 #include "runtime/join.h"

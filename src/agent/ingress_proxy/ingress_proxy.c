@@ -407,7 +407,7 @@ static void put_service_entries(const struct agent *agent, const struct service 
 
 static void put_peers(const struct agent *agent, struct buf *frames)
 {
-    if (agent->serves_http && agent->keys->has_keys)
+    if (agent->serves_http && keys_are_known(agent))
         table_entries_of_peers(agent->core, keys_current(agent), frames);
 }
 

@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "keys/key_ring_file.h"
+#include "keys_internal.h"
 #include "seal/random.h"
 #include "transport/net.h"
 #include "transport/token_file.h"
@@ -292,6 +293,16 @@ int keys_publish(struct agent *agent, struct error *error)
     return 0;
 }
 
+bool keys_are_known(const struct agent *agent)
+{
+    return agent->keys->has_keys;
+}
+
+const struct seal_cluster *keys_join_token(const struct agent *agent)
+{
+    return agent->keys->has_token ? &agent->keys->token : NULL;
+}
+
 const struct seal_cluster *keys_current(const struct agent *agent)
 {
     return &agent->keys->cluster;
@@ -342,6 +353,11 @@ void keys_unknown(struct agent *agent, const struct address *from, uint64_t send
                    "another cluster, or this node missed a key rotation and needs a new token "
                    "(shoal token on another node, shoal agent --token-file here)",
                    who, address, key_id);
+}
+
+void keys_init(struct agent *agent)
+{
+    agent->keys = MEM_NEW(struct keys);
 }
 
 void keys_free(struct agent *agent)

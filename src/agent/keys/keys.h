@@ -14,24 +14,7 @@ struct agent;
 /* Number of key purposes other than packet sealing: authority and data. */
 #define AGENT_PURPOSES 2
 
-/* The keys for one purpose, with the active key first. */
-struct agent_secrets {
-    struct wire_ring_key keys[CORE_KEYS_MAX];
-    size_t count;
-};
-
-struct keys {
-    struct seal_cluster cluster; /* Valid if `has_keys`. */
-    bool has_keys;
-    struct buf ring; /* The encoded key ring from which `keys` was built. */
-    struct agent_secrets secrets[AGENT_PURPOSES]; /* Taken from `ring`. */
-    struct seal_cluster token; /* Used to fetch the keys. Valid if `has_token`. */
-    bool has_token;
-    /* Earliest times to log another unknown or removed key. They are separate, so that another
-     * cluster's traffic does not hide a member that missed a rotation. */
-    boot_ms_t unknown_key_log_boot_ms, removed_key_log_boot_ms;
-};
-
+void keys_init(struct agent *agent);
 /* Also wipes the keys. */
 void keys_free(struct agent *agent);
 
@@ -44,6 +27,9 @@ int keys_load(struct agent *agent, const struct seal_cluster *token, struct disk
 int keys_joined(struct agent *agent, struct bytes ring, struct error *error);
 /* Passes the keys to the core and writes the key file. */
 int keys_publish(struct agent *agent, struct error *error);
+bool keys_are_known(const struct agent *agent);
+/* Returns the token with which to fetch the keys, or NULL. */
+const struct seal_cluster *keys_join_token(const struct agent *agent);
 /* Returns the cluster's ID and packet keys. */
 const struct seal_cluster *keys_current(const struct agent *agent);
 void keys_changed(struct agent *agent, const struct effect *effect);

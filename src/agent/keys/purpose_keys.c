@@ -3,6 +3,7 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "keys/keys.h"
+#include "keys_internal.h"
 
 bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint64_t fingerprint,
                  struct wire_ring_key *ret_key)

@@ -15,6 +15,7 @@
 #include "model/pod/config_refs.h"
 #include "os/file.h"
 #include "pod_images.h"
+#include "pods_internal.h"
 #include "podspec/config_files.h"
 #include "podspec/objects.h"
 #include "podspec/pod_table.h"

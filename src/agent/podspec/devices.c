@@ -12,6 +12,7 @@
 #include "device/gpu_labels.h"
 #include "device/plugins.h"
 #include "device/shares.h"
+#include "devices_internal.h"
 #include "images/pulls.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
@@ -108,20 +109,43 @@ void devices_close(struct agent *agent)
     agent->devices = NULL;
 }
 
+int devices_open_plugins(struct agent *agent, const struct device_plugins_callbacks *callbacks,
+                         struct error *error)
+{
+    return device_plugins_open(agent->loop, DEVICE_PLUGINS_DIR, callbacks, &agent->devices->plugins,
+                               error);
+}
+
+void devices_close_plugins(struct agent *agent)
+{
+    device_plugins_publish(NULL, &agent->devices->table);
+    device_plugins_close(agent->devices->plugins);
+    agent->devices->plugins = NULL;
+    agent->devices->counts_count = 0; /* They may refer to the names of plugins. */
+}
+
+const struct device_table *devices_inventory(const struct agent *agent)
+{
+    return &agent->devices->table;
+}
+
 bool devices_replace(struct agent *agent, const struct device_table *table)
 {
     buf_auto_t before = BUF_INIT;
     buf_auto_t after = BUF_INIT;
+    const bool is_first_check =
+        table != NULL && !agent->devices->is_checked && table->gpus_count > 0;
     describe_devices(agent, &before);
     if (table != NULL) {
         device_table_fini(&agent->devices->table);
         agent->devices->table = *table;
+        agent->devices->is_checked = true;
     }
     device_plugins_publish(agent->devices->plugins, &agent->devices->table);
     count_devices(agent);
     describe_devices(agent, &after);
     if (strcmp(buf_text(&before), buf_text(&after)) == 0)
-        return false;
+        return is_first_check;
     log_devices(&after);
     return true;
 }

@@ -13,30 +13,19 @@
 #define DEVICES_WAIT_REASON "DevicesInUse"
 
 struct agent;
-struct device_plugins;
+struct device_plugins_callbacks;
 struct pulls_wait;
-
-struct devices {
-    struct device_table table;
-    /* Read only at startup, like the memory that they are taken from. */
-    struct {
-        char name[48];
-        uint32_t count;
-    } huge_pages[RUNTIME_PAGE_SIZES_MAX];
-    size_t huge_pages_count;
-    /* What the kinds that are in effect offer, and the huge pages. */
-    struct wire_device_count counts[DEVICE_KINDS_MAX];
-    size_t counts_count;
-    struct device_plugins *plugins; /* NULL unless this agent serves device plugins. */
-    bool is_checked;        /* A scan has asked nvidia-smi, which the one at startup does not. */
-    boot_ms_t scan_boot_ms; /* When the running scan began (device_scan.h); 0 if there is none. */
-};
 
 /* Discovers and logs the devices. Call it before creating the core. */
 void devices_open(struct agent *agent);
 void devices_close(struct agent *agent);
+int devices_open_plugins(struct agent *agent, const struct device_plugins_callbacks *callbacks,
+                         struct error *error);
+void devices_close_plugins(struct agent *agent);
+const struct device_table *devices_inventory(const struct agent *agent);
 /* Takes ownership of `table` as the new inventory, unless it is NULL, and adds the current devices
- * of plugins. Returns true, and logs it, if the capacity or the problems have changed. */
+ * of plugins. Returns true if the capacity or the problems have changed, which it logs, or if this
+ * is the first check of the GPUs. */
 bool devices_replace(struct agent *agent, const struct device_table *table);
 /* Adds the devices to the node's capacity. The result is valid until the inventory is replaced. */
 void devices_advertise(const struct agent *agent, struct wire_resources *capacity);

@@ -8,7 +8,6 @@
 #include "agent_internal.h"
 #include "base/buf.h"
 #include "base/error.h"
-#include "pods/pods_internal.h"
 #include "podspec.h"
 
 struct agent;

@@ -135,7 +135,7 @@ static json_t *measured(int64_t value)
 static json_t *host_usage_gpus(void *context, const char *pod_id, const char *container)
 {
     const struct agent *agent = context;
-    const struct device_table *table = &agent->devices->table;
+    const struct device_table *table = devices_inventory(agent);
     const struct runtime_container *found = NULL;
     json_t *gpus = json_array();
     if (pod_id != NULL && table->gpus_count > 0)

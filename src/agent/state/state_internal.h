@@ -20,7 +20,6 @@ struct state {
     struct state_origin origin;
     /* True while objects blamed for crashes have no quarantine record on disk. */
     bool has_culprits;
-    uint64_t backups_created_count;
 };
 
 #endif

@@ -39,7 +39,15 @@ struct stepper {
     size_t passed_bytes;
     boot_ms_t heap_trimmed_boot_ms;
     int64_t timer_base_ms; /* The time minus the clock of the loop's timers; 0 at first. */
+    struct identity_check *identity_check;
+    uint64_t identity_caller;
 };
+
+void stepper_restrict_sends(struct agent *agent, struct identity_check *check, uint64_t caller)
+{
+    agent->stepper->identity_check = check;
+    agent->stepper->identity_caller = caller;
+}
 
 struct deferred *agent_defer(struct agent *agent, enum event_kind kind)
 {
@@ -145,9 +153,9 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
 {
     bool sends = effect->kind == EFFECT_DATAGRAM || effect->kind == EFFECT_STREAM ||
                  effect->kind == EFFECT_WATCH;
-    if (sends && agent->identity_check != NULL &&
-        (agent->identity_caller == 0 || effect->node != agent->identity_caller)) {
-        identity_check_add_peer(agent->identity_check, &effect->address);
+    if (sends && agent->stepper->identity_check != NULL &&
+        (agent->stepper->identity_caller == 0 || effect->node != agent->stepper->identity_caller)) {
+        identity_check_add_peer(agent->stepper->identity_check, &effect->address);
         return;
     }
     switch (effect->kind) {

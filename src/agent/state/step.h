@@ -11,6 +11,7 @@
 #include "shoal/problems.h"
 
 struct agent;
+struct identity_check;
 
 /* An event to deliver to the core after the current step, or before the event loop waits. */
 struct deferred {
@@ -43,6 +44,9 @@ void stepper_free(struct agent *agent);
 void agent_step(struct agent *agent, const struct event *event);
 /* Queues an event for the caller to fill in. The result is valid until the next call. */
 struct deferred *agent_defer(struct agent *agent, enum event_kind kind);
+/* Unless `check` is NULL, sends only to the node `caller`, if any, and gives the other addresses to
+ * the check. */
+void stepper_restrict_sends(struct agent *agent, struct identity_check *check, uint64_t caller);
 /* Counts bytes sent to clients or peers. The heap is trimmed after heavy traffic. */
 void agent_count_traffic(struct agent *agent, size_t size_bytes);
 /* Delivers the deferred events to the core. Returns false if there are none. */

@@ -7,7 +7,6 @@
 #include "agent_internal.h"
 #include "image/store.h"
 #include "image_api.h"
-#include "images/images_internal.h"
 #include "jobs.h"
 #include "pool/pool.h"
 
@@ -59,8 +58,7 @@ static void on_done(void *user, const char *references, const struct error *erro
 
 START_TEST(a_load_blocks_neither_the_loop_nor_the_pool)
 {
-    static struct images images;
-    static struct agent agent = {.images = &images};
+    static struct agent agent;
     void *load = NULL;
     agent.loop = uv_default_loop();
     agent.jobs = jobs_new(agent.loop, &agent);
@@ -75,7 +73,7 @@ START_TEST(a_load_blocks_neither_the_loop_nor_the_pool)
     if (_i == 2)
         image_api_close(&agent);
     ck_assert_int_eq(atomic_load(cancelled), _i != 0);
-    while (!LIST_EMPTY(&images.uploads))
+    while (!LIST_EMPTY(&agent.uploads))
         (void)uv_run(agent.loop, UV_RUN_ONCE);
     ck_assert_int_eq(calls_count, 1);
     ck_assert_int_eq(blocking_calls_count, 0);

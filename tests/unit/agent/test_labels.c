@@ -8,7 +8,7 @@
 #include "cluster/labels.h"
 #include "model/encoding/json_field.h"
 #include "model/object/backup_entry.h"
-#include "podspec/devices.h"
+#include "podspec/devices_internal.h"
 
 static struct agent_options options;
 static struct cluster cluster;

@@ -1,0 +1,21 @@
+#ifndef SHOAL_AGENT_DEVICES_INTERNAL_H
+#define SHOAL_AGENT_DEVICES_INTERNAL_H
+
+#include "podspec/devices.h"
+
+struct devices {
+    struct device_table table;
+    /* Read only at startup, like the memory that they are taken from. */
+    struct {
+        char name[48];
+        uint32_t count;
+    } huge_pages[RUNTIME_PAGE_SIZES_MAX];
+    size_t huge_pages_count;
+    /* What the kinds that are in effect offer, and the huge pages. */
+    struct wire_device_count counts[DEVICE_KINDS_MAX];
+    size_t counts_count;
+    struct device_plugins *plugins; /* NULL unless this agent serves device plugins. */
+    bool is_checked; /* A scan has asked nvidia-smi, which the one at startup does not. */
+};
+
+#endif
