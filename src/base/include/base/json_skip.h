@@ -28,15 +28,8 @@ static inline size_t json_skip_string(struct bytes text, size_t at)
  * `text` if there is none. */
 size_t json_skip_value(struct bytes text, size_t at);
 
-struct json_limits {
-    size_t values_max, depth_max;
-    bool empty_counts_twice; /* An empty array or object counts as if it had one value. */
-};
-
-enum json_extent { JSON_WITHIN_LIMITS, JSON_TOO_MANY_VALUES, JSON_TOO_DEEP };
-
-/* Returns the first limit that a document exceeds, so that it can be rejected before a parser
- * allocates memory for it. White space makes an array or object nonempty. */
-enum json_extent json_measure(struct bytes text, struct json_limits limits);
+/* Counts the values of a document, so that it can be rejected before a parser allocates memory for
+ * it. An empty array or object counts as if it had one value. */
+size_t json_count_values(struct bytes text);
 
 #endif

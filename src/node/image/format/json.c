@@ -11,9 +11,7 @@
 int json_check_values(const char *text, size_t size_bytes, struct error *error)
 {
     const struct bytes document = {(const uint8_t *)text, size_bytes};
-    const struct json_limits limits = {
-        .values_max = JSON_VALUES_MAX, .depth_max = SIZE_MAX, .empty_counts_twice = true};
-    if (json_measure(document, limits) == JSON_WITHIN_LIMITS)
+    if (json_count_values(document) <= JSON_VALUES_MAX)
         return 0;
     return error_set(error, ERROR_LIMIT, "the JSON document has more than %d values",
                      JSON_VALUES_MAX);

@@ -16,7 +16,7 @@ static const char *const keys[] = {"a", "ab", "", "a,b", "}", "a:", NULL};
 static const char *const strings[] = {"", "a", "\\", "\"", "\\\"", "\",\"a\":1", "]}", "{[", "é\n"};
 
 struct extent {
-    size_t values_count, depth;
+    size_t values_count, empty_count;
 };
 
 static json_t *draw(struct prng *prng, size_t depth, struct extent *extent)
@@ -29,7 +29,6 @@ static json_t *draw(struct prng *prng, size_t depth, struct extent *extent)
     if (type == 1)
         return json_string(strings[prng_below(prng, COUNT(strings))]);
     json_t *json = type == 2 ? json_array() : json_object();
-    extent->depth = depth + 1 > extent->depth ? depth + 1 : extent->depth;
     for (size_t i = 0; keys[i] != NULL; i++) {
         if (prng_below(prng, 2) == 0)
             continue;
@@ -37,18 +36,13 @@ static json_t *draw(struct prng *prng, size_t depth, struct extent *extent)
         (void)(type == 2 ? json_array_append_new(json, value)
                          : json_object_set_new(json, keys[i], value));
     }
+    extent->empty_count += json_array_size(json) + json_object_size(json) == 0;
     return json;
 }
 
 static json_t *load(struct bytes text)
 {
     return json_loadb((const char *)text.data, text.size_bytes, JSON_DECODE_ANY, NULL);
-}
-
-static enum json_extent measure(struct bytes text, size_t values_max, size_t depth_max)
-{
-    return json_measure(text,
-                        (struct json_limits){.values_max = values_max, .depth_max = depth_max});
 }
 
 static void expect_same(struct bytes text, const json_t *json)
@@ -83,11 +77,7 @@ START_TEST(the_scanner_agrees_with_jansson)
         char *string = json_dumps(json, styles[i % COUNT(styles)]);
         const struct bytes text = bytes_of_string(string);
         expect_same(text, json);
-        ck_assert_int_eq(measure(text, extent.values_count, extent.depth), JSON_WITHIN_LIMITS);
-        ck_assert_int_eq(measure(text, SIZE_MAX, extent.depth - 1), JSON_TOO_DEEP);
-        if (extent.values_count > 1)
-            ck_assert_int_eq(measure(text, extent.values_count - 1, SIZE_MAX),
-                             JSON_TOO_MANY_VALUES);
+        ck_assert_uint_eq(json_count_values(text), extent.values_count + extent.empty_count);
         free(string);
         json_decref(json);
     }
@@ -132,7 +122,7 @@ START_TEST(damaged_documents_are_safe_and_truncated_ones_are_rejected)
         const bool is_accepted = walk(text, text);
         ck_assert_msg(truncates ? !is_accepted : is_accepted || parsed == NULL, "%.*s",
                       (int)size_bytes, damaged);
-        ck_assert_int_eq(measure(text, size_bytes + 1, size_bytes), JSON_WITHIN_LIMITS);
+        ck_assert_uint_le(json_count_values(text), size_bytes + 1);
         json_decref(parsed);
         free(damaged);
         free(string);
