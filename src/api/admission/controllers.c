@@ -178,11 +178,12 @@ static void check_privileges(const struct creation *creation, struct buf *proble
     struct api *api = creation->api;
     const char *name = creation->key.namespace_name;
     const struct bytes before = bytes_of_buf(&creation->body), after = mutated_body(creation);
-    struct store_object namespace = {.body = {.data = NULL}};
+    const struct store_object *namespace =
+        lookup_get(api->host.core, &model_kind_namespace, "", name);
     struct model_issues issues = {.items = NULL};
     buf_auto_t had = BUF_INIT, has = BUF_INIT, lacked = BUF_INIT, lacks = BUF_INIT;
-    (void)lookup_object(api->host.core, &model_kind_namespace, "", name, &namespace);
-    const struct model_pod_security enforced = model_pod_security_of(namespace.body, "enforce");
+    const struct model_pod_security enforced = model_pod_security_of(
+        namespace != NULL ? namespace->body : (struct bytes){.data = NULL}, "enforce");
     const enum model_excess was = trust_excess(api, name, before, &had, &lacked);
     const bool gains = trust_excess(api, name, after, &has, &lacks) > was ||
                        (was != MODEL_EXCESS_ROOT && lacks.size_bytes > 0 &&

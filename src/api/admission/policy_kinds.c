@@ -14,10 +14,8 @@
 /* Returns a new reference to the spec of a stored object, or NULL. */
 static json_t *stored_spec(struct api *api, const struct model_kind_info *kind, const char *name)
 {
-    struct store_object object;
-    if (!lookup_object(api->host.core, kind, "", name, &object))
-        return NULL;
-    return slice_parse(slice_member(object.body, "spec"));
+    const struct store_object *object = lookup_get(api->host.core, kind, "", name);
+    return object != NULL ? slice_parse(slice_member(object->body, "spec")) : NULL;
 }
 
 /* `policies` has them by name, so that bindings share them. */

@@ -19,10 +19,9 @@ static json_t *pod_spec_of(const struct model_kind_info *kind, const json_t *obj
 /* Returns a new reference to the class, or NULL. */
 static json_t *find_class(struct api *api, const char *name)
 {
-    struct store_object object;
-    return lookup_object(api->host.core, &model_kind_runtimeclass, "", name, &object)
-               ? model_stored_parse(object.body.data, object.body.size_bytes)
-               : model_runtime_class_builtin(name);
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_runtimeclass, "", name);
+    return object != NULL ? model_body_parse(object->body) : model_runtime_class_builtin(name);
 }
 
 /* Describes the values that a class once gave to `pod_spec`, as a new RuntimeClass. */

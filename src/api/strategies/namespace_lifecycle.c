@@ -99,14 +99,13 @@ bool namespace_keep_trust(struct api_request *request, const struct resource_pat
     const char *name = object->key.name;
     const struct bytes body = model_object_body(object);
     const struct trust was = trust_of(api, name), is = trust_parse(body);
-    struct store_object stored = {.key = NULL};
+    const struct store_object *stored = lookup_get(api->host.core, path->kind, "", name);
     buf_auto_t text = BUF_INIT;
     if (!may_change_trust(request, object, was, is))
         return false;
-    const bool confines = lookup_object(api->host.core, path->kind, "", name, &stored) &&
-                          access_is_owner(&request->user) &&
+    const bool confines = stored != NULL && access_is_owner(&request->user) &&
                           model_pod_security_of(body, "enforce").level >
-                              model_pod_security_of(stored.body, "enforce").level;
+                              model_pod_security_of(stored->body, "enforce").level;
     enum trust_usage usage = is.usage > was.usage ? is.usage : was.usage;
     if (confines && usage == USED_BY_ADMINISTRATORS)
         usage = USED_BY_TOKENS;
