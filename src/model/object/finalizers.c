@@ -51,7 +51,7 @@ void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_
     }
     if (foreground && !json_list_has(finalizers, MODEL_FINALIZER_FOREGROUND))
         model_json_push(finalizers, model_json_require(json_string(MODEL_FINALIZER_FOREGROUND)));
-    slice_dump_filled(object, body, ret_body);
+    model_json_dump_into(object, ret_body);
 }
 
 int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
@@ -73,7 +73,7 @@ int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret
     model_json_put(metadata, "deletionTimestamp",
                    json_incref(json_object_get(old_metadata, "deletionTimestamp")));
     json_decref(old);
-    slice_dump_filled(object, after, ret_body);
+    model_json_dump_into(object, ret_body);
     return result;
 }
 
@@ -89,7 +89,7 @@ void model_deletion_mark_with(struct bytes body, const char *finalizer, wall_ms_
     json_t *finalizers = json_object_get(metadata, "finalizers");
     if (!json_list_has(finalizers, finalizer))
         model_json_push(finalizers, model_json_require(json_string(finalizer)));
-    slice_dump_filled(object, bytes_of_buf(&marked), ret_body);
+    model_json_dump_into(object, ret_body);
 }
 
 void model_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body)
@@ -101,5 +101,5 @@ void model_deletion_release(struct bytes body, const char *finalizer, struct buf
         (void)json_array_remove(finalizers, json_list_index(finalizers, finalizer));
     if (json_array_size(finalizers) == 0)
         (void)json_object_del(metadata, "finalizers");
-    slice_dump_filled(object, body, ret_body);
+    model_json_dump_into(object, ret_body);
 }

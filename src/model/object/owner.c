@@ -159,7 +159,7 @@ void model_add_owner(struct bytes canonical, const struct model_key *owner,
     }
     if (json_array_size(references) < MODEL_OWNERS_MAX)
         model_json_push(references, model_owner_reference(owner, uid));
-    slice_dump_filled(object, canonical, ret_body);
+    model_json_dump_into(object, ret_body);
 }
 
 void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body)
@@ -174,5 +174,5 @@ void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], st
     }
     if (references != NULL && json_array_size(references) == 0)
         (void)json_object_del(json_object_get(object, "metadata"), "ownerReferences");
-    slice_dump_filled(object, canonical, ret_body);
+    model_json_dump_into(object, ret_body);
 }

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/prng.h"
 #include "model/encoding/json_slice.h"
+#include "model/encoding/json_writer.h"
 
 #define DOCUMENTS_COUNT 500
 #define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
@@ -103,10 +104,10 @@ START_TEST(a_hollow_object_gets_its_members_back)
 {
     const struct bytes body = bytes_of_string(edits[_i][0]);
     struct buf text = BUF_INIT;
-    json_t *hollow = slice_parse_hollow(body, false);
-    ck_assert(_i > 0 || json_is_integer(json_object_get(hollow, "spec")));
+    json_auto_t *hollow = slice_parse_hollow(body, false);
+    ck_assert(_i > 0 || json_is_null(json_array_get(json_object_get(hollow, "spec"), 0)));
     (void)json_object_set_new(json_object_get(hollow, "metadata"), "x", json_true());
-    slice_dump_filled(hollow, body, &text);
+    model_json_write_sorted(hollow, &text);
     ck_assert_str_eq(buf_text(&text), edits[_i][1]);
     buf_fini(&text);
 }

@@ -12,6 +12,7 @@
 #include "control_internal.h"
 #include "controllers/quota_usage.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
@@ -135,7 +136,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         before = "";
     const char *result = result_of(view, before, &next_boot_ms);
     if (strcmp(result, before) != 0) {
-        json_t *revision = model_body_parse(object->body);
+        json_t *revision = slice_parse_hollow(object->body, false);
         json_t *undone = strcmp(result, ROLLOUT_FAILED) == 0
                              ? undo(view, writer, model_revision_of(revision))
                              : NULL;

@@ -20,13 +20,13 @@
 #define DIGITS_MAX          18
 #define KEY_SHOWN_BYTES_MAX 320
 
-/* What becomes of the lists that `is_detail` names. */
-enum details { DETAILS_PARSED, DETAILS_EMPTY, DETAILS_FOLDED };
+/* Which parts of an object are not parsed. */
+enum skipping { SKIP_NOTHING, DROP_DETAILS, FOLD_DETAILS, DROP_MANAGERS, FOLD_MANAGERS_AND_SPEC };
 
 struct parser {
     size_t values_max, depth_max;
     size_t keys_max; /* If not 0, limits and numbers follow the rules of the YAML parser. */
-    enum details details;
+    enum skipping skipping;
     bool allows_duplicates;
     json_t *duplicates; /* Optional. Receives their paths. */
 
@@ -249,20 +249,32 @@ static bool may_be_completed(struct bytes key, struct bytes list)
            model_json_contains(list, "\"hostPath\":", 5);
 }
 
+static bool may_skip(struct parser *parser, const struct place *place)
+{
+    if (parser->skipping == DROP_DETAILS || parser->skipping == FOLD_DETAILS)
+        return peek(parser) == '[' && is_detail(place->key);
+    if (parser->depth == 1)
+        return parser->skipping == FOLD_MANAGERS_AND_SPEC && bytes_equal_string(place->key, "spec");
+    return parser->depth == 2 && bytes_equal_string(place->key, "managedFields") &&
+           bytes_equal_string(place->parent->key, "metadata");
+}
+
 static json_t *take_member_value(struct parser *parser, const struct place *place)
 {
-    if (parser->details == DETAILS_PARSED || peek(parser) != '[' || !is_detail(place->key))
+    if (parser->skipping == SKIP_NOTHING || !may_skip(parser, place) || peek(parser) == '\0')
         return take_value(parser, place);
     const struct bytes rest = {(const uint8_t *)parser->at, (size_t)(parser->end - parser->at)};
-    const struct bytes list = slice_first(rest);
-    if (parser->details == DETAILS_FOLDED && may_be_completed(place->key, list)) {
-        parser->details = DETAILS_PARSED; /* Nested lists would be scanned again. */
+    const struct bytes text = slice_first(rest);
+    if (parser->skipping == FOLD_DETAILS && may_be_completed(place->key, text)) {
+        parser->skipping = SKIP_NOTHING; /* Nested lists would be scanned again. */
         json_t *json = take_value(parser, place);
-        parser->details = DETAILS_FOLDED;
+        parser->skipping = FOLD_DETAILS;
         return json;
     }
-    parser->at += list.size_bytes;
-    return parser->details == DETAILS_FOLDED ? model_json_fold(list) : json_array();
+    parser->at += text.size_bytes;
+    if (parser->skipping == DROP_MANAGERS)
+        return json_integer(0);
+    return parser->skipping == DROP_DETAILS ? json_array() : model_json_fold(text);
 }
 
 static bool take_member(struct parser *parser, json_t *object, struct place *place)
@@ -347,33 +359,38 @@ static json_t *parse(struct parser parser, struct bytes text, struct error *erro
     return NULL;
 }
 
-static json_t *parse_stored(struct bytes text, enum details details)
+static json_t *parse_stored(struct bytes text, enum skipping skipping)
 {
     struct error ignored = ERROR_INIT;
     const struct parser options = {
-        .values_max = SIZE_MAX, .depth_max = JSON_PARSER_MAX_DEPTH, .details = details};
+        .values_max = SIZE_MAX, .depth_max = JSON_PARSER_MAX_DEPTH, .skipping = skipping};
     return text.size_bytes > 0 ? parse(options, text, &ignored) : NULL;
 }
 
 json_t *slice_parse(struct bytes value)
 {
-    return parse_stored(value, DETAILS_PARSED);
+    return parse_stored(value, SKIP_NOTHING);
 }
 
 json_t *model_stored_parse(const void *text, size_t size_bytes)
 {
-    json_auto_t *json = parse_stored((struct bytes){text, size_bytes}, DETAILS_PARSED);
+    json_auto_t *json = parse_stored((struct bytes){text, size_bytes}, SKIP_NOTHING);
     return json_is_object(json) || json_is_array(json) ? json_incref(json) : NULL;
 }
 
 json_t *model_outline_parse(struct bytes body)
 {
-    return parse_stored(body, DETAILS_EMPTY);
+    return parse_stored(body, DROP_DETAILS);
 }
 
 json_t *model_folded_parse(struct bytes body)
 {
-    return parse_stored(body, DETAILS_FOLDED);
+    return parse_stored(body, FOLD_DETAILS);
+}
+
+json_t *slice_parse_hollow(struct bytes canonical, bool keeps_spec)
+{
+    return parse_stored(canonical, keeps_spec ? DROP_MANAGERS : FOLD_MANAGERS_AND_SPEC);
 }
 
 json_t *model_parse_lenient(struct bytes text, size_t values_max, size_t keys_max,

@@ -6,8 +6,6 @@
 #include "base/bytes.h"
 #include "base/json_skip.h"
 #include "base/json_text.h"
-#include "json.h"
-#include "model/encoding/json_parser.h"
 
 /* Returns the value that starts at `begin` and ends at a comma or its parent's closing bracket. */
 static struct bytes value_at(struct bytes text, size_t begin)
@@ -112,50 +110,4 @@ bool slice_equal(struct bytes a, struct bytes b)
 {
     return a.size_bytes > 0 && a.size_bytes == b.size_bytes &&
            memcmp(a.data, b.data, a.size_bytes) == 0;
-}
-
-/* ---- Hollow objects */
-
-static struct bytes managers_of(struct bytes object)
-{
-    return slice_member(slice_from_member(object, "metadata"), "managedFields");
-}
-
-/* Appends `object` with other values for its managedFields and spec. A member stays as it is if its
- * new value is empty, and is never added. */
-static void substitute(struct bytes object, struct bytes managers, struct bytes spec,
-                       struct buf *text)
-{
-    const struct bytes old[2] = {managers_of(object), slice_member(object, "spec")};
-    const struct bytes values[2] = {managers, spec};
-    const size_t first = old[0].data != NULL && old[1].data != NULL && old[1].data < old[0].data;
-    size_t offset = 0;
-    for (size_t n = 0; n < 2; n++) {
-        const size_t i = first ^ n;
-        if (old[i].size_bytes == 0 || values[i].size_bytes == 0)
-            continue;
-        const size_t begin = (size_t)(old[i].data - object.data);
-        buf_append(text, object.data + offset, begin - offset);
-        buf_append_bytes(text, values[i]);
-        offset = begin + old[i].size_bytes;
-    }
-    if (offset < object.size_bytes)
-        buf_append(text, object.data + offset, object.size_bytes - offset);
-}
-
-json_t *slice_parse_hollow(struct bytes canonical, bool keeps_spec)
-{
-    buf_auto_t text = BUF_INIT;
-    if (keeps_spec && managers_of(canonical).size_bytes == 0)
-        return model_body_parse(canonical);
-    substitute(canonical, bytes_of_string("0"), bytes_of_string(keeps_spec ? "" : "0"), &text);
-    return model_body_parse(bytes_of_buf(&text));
-}
-
-void slice_dump_filled(json_t *hollow, struct bytes canonical, struct buf *ret_body)
-{
-    buf_auto_t text = BUF_INIT;
-    model_json_dump_into(hollow, &text);
-    substitute(bytes_of_buf(&text), managers_of(canonical), slice_member(canonical, "spec"),
-               ret_body);
 }

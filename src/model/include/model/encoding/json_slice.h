@@ -41,11 +41,9 @@ bool slice_equal(struct bytes a, struct bytes b);
 /* Parses the value into a new reference. Returns NULL if it is missing. */
 json_t *slice_parse(struct bytes value);
 
-/* Parses a whole Kubernetes object, but with 0 in place of its managedFields and, unless
- * `keeps_spec` is set, of its spec. These two make up nearly all of a large object. */
+/* Parses a whole Kubernetes object, but folds (`model_json_fold`) its managedFields and its spec,
+ * which make up nearly all of a large object. With `keeps_spec`, the spec is parsed, and the
+ * managedFields become 0. */
 json_t *slice_parse_hollow(struct bytes canonical, bool keeps_spec);
-/* Appends such an object as canonical JSON, with the managedFields and the spec of `canonical`.
- * Takes ownership of `hollow`. */
-void slice_dump_filled(json_t *hollow, struct bytes canonical, struct buf *ret_body);
 
 #endif
