@@ -26,10 +26,10 @@ void ephemeral_volumes_warn(struct api_request *request, const struct model_kind
         const char *name = model_claim_lacks_class(claim)
                                ? core_default_storage_class(core)
                                : field_text(claim, "spec.storageClassName");
-        struct store_object class;
-        if (claim != NULL && name != NULL &&
-            lookup_object(core, &model_kind_storageclass, "", name, &class) &&
-            model_class_decode(KUBE_OF(storage_class, &class)).is_external)
+        const struct store_object *class =
+            claim != NULL && name != NULL ? lookup_get(core, &model_kind_storageclass, "", name)
+                                          : NULL;
+        if (class != NULL && model_class_decode(KUBE_OF(storage_class, class)).is_external)
             respond_warning(request, "an ephemeral volume is a directory on the node's disk, also "
                                      "if its class belongs to a CSI driver");
     }

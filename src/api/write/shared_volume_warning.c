@@ -97,15 +97,14 @@ static bool is_directory(const struct model_volume *volume)
 /* Returns the access modes of the volume's PVC, or 0 if it has none or that does not exist yet. */
 static model_access_modes_t modes_of(const struct writer_check *check)
 {
-    struct store_object pvc;
     if (check->volume->kind != MODEL_VOLUME_CLAIM)
         return 0;
     if (check->new_claim != NULL)
         return strcmp(check->new_claim, check->volume->claim) == 0 ? check->new_modes : 0;
-    return lookup_object(check->request->api->host.core, &model_kind_persistentvolumeclaim,
-                         check->after.spec.namespace_name, check->volume->claim, &pvc)
-               ? model_claim_modes(KUBE_OF(persistent_volume_claim, &pvc))
-               : 0;
+    const struct store_object *pvc =
+        lookup_get(check->request->api->host.core, &model_kind_persistentvolumeclaim,
+                   check->after.spec.namespace_name, check->volume->claim);
+    return pvc != NULL ? model_claim_modes(KUBE_OF(persistent_volume_claim, pvc)) : 0;
 }
 
 /* ---- Workloads */
@@ -307,12 +306,12 @@ static void check_autoscaler(struct writer_check *check, const char *namespace_n
     struct api *api = check->request->api;
     KUBE_LOCAL(horizontal_pod_autoscaler, decoded, autoscaler);
     const struct model_kind_info *kind = model_kind_find(decoded->spec->scale_target_ref->kind);
-    struct store_object target;
-    if (kind != NULL && kind->scalable &&
-        lookup_object(api->host.core, kind, namespace_name, decoded->spec->scale_target_ref->name,
-                      &target) &&
-        writer_load(api, target.body, &check->before) &&
-        writer_load(api, target.body, &check->after)) {
+    if (kind == NULL || !kind->scalable)
+        return;
+    const struct store_object *target =
+        lookup_get(api->host.core, kind, namespace_name, decoded->spec->scale_target_ref->name);
+    if (target != NULL && writer_load(api, target->body, &check->before) &&
+        writer_load(api, target->body, &check->after)) {
         add_autoscaler(&check->after, decoded->spec);
         each_written(check, warn_of_replicas);
     }
