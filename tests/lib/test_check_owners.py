@@ -11,8 +11,15 @@ TREE = {
     CHECK: (pathlib.Path(__file__).resolve().parents[2] / CHECK).read_text(),
     "src/agent/agent_internal.h": "struct agent {\n    int loop;\n    /* Private from here on. */\n    int keys, more;\n};\n",
     "src/agent/keys/keys.c": "use(agent->loop, agent->keys);",
+    "src/core/controllers/control_internal.h": "/* Private from here on. */\nint leases;\n};\n",
+    "src/core/controllers/lifecycle/leases.c": "use(ctx->control->leases);",
+    "src/core/step/core_internal.h": "/* Private from here on. */\nint acks;\n};\n",
+    "src/core/step/writes/acks.c": "use(core->acks);",
 }
 CASES = [
+    ("../core/controllers/control.c", "use(control->leases);", ""),
+    ("../core/controllers/pods/start.c", "use(ctx->control->leases);", "leases is private"),
+    ("../core/step/receive.c", "use(core->acks);", "acks is private"),
     ("keys/ring/ring.c", '#include "keys/keys_internal.h"\nuse(agent->keys);', ""),
     ("pods/pods.h", '#include "agent_internal.h"\nuse(agent->loop); /* agent->keys */', ""),
     ("pods/pods.c", "use(pod->agent->keys);", "keys is private"),

@@ -2,15 +2,23 @@
 
 #include <stdio.h>
 
+#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory_auto.h"
 #include "base/minmax.h"
-#include "control_internal.h"
+#include "claims/constraints.h"
 #include "lifecycle/lease_stops.h"
+#include "lifecycle/lifecycle.h"
+#include "reconcile/reconcile.h"
 #include "scheduling/scheduling.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
 #include "templates/retention.h"
 #include "volumes/csi.h"
 #include "volumes/replication.h"
+#include "workload/workload.h"
 
 /* Poll interval for a workload that is frozen by a quarantine. No event reports the end of the
  * quarantine. */

@@ -1,7 +1,9 @@
 /* Runs the controllers that keep state of their own (controllers/README.md, "The contract"). */
+#include "cluster_controllers.h"
 #include "acme/controller.h"
 #include "alerts/controller.h"
-#include "core_internal.h"
+#include "cluster/cluster.h"
+#include "controllers.h"
 #include "gateway/controller.h"
 #include "shoal/alerts.h"
 #include "shoal/certificates.h"

@@ -8,10 +8,18 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
+#include "controllers.h"
 #include "controllers/lease_stops.h"
 #include "records/pod_objects.h"
 #include "shoal/finished.h"
 #include "shoal/leases.h"
+
+/* Delay before restarting local pods that are no longer running. It lets peers report whether
+ * another node has taken over their slots. */
+#define RESUME_WAIT_MS 2000
+/* Delay before announcing that this node's assignments are complete. The announcement makes its
+ * older assignments stale, so it must not reach peers before the new assignments do. */
+#define ASSIGNMENTS_COMPLETE_DELAY_MS 2000
 
 /* Further finished pods are left to anti-entropy, so that they do not crowd running pods out of the
  * gossip queue. Each delays the announcement that makes peers drop the previous records. */

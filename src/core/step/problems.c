@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "core_internal.h"
+#include "problems.h"
 
 static size_t find(const struct problems *problems, const char *reason)
 {

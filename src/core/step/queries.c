@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "controllers.h"
 #include "controllers/finished.h"
 #include "controllers/gangs.h"
 #include "controllers/pod_use.h"
@@ -8,7 +9,8 @@
 #include "controllers/quota_usage.h"
 #include "controllers/successors.h"
 #include "controllers/volume_moves.h"
-#include "core_internal.h"
+#include "members/members.h"
+#include "replication/replication.h"
 #include "shoal/autoscaling.h"
 #include "shoal/backups.h"
 #include "shoal/deleted_version.h"

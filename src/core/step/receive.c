@@ -1,6 +1,19 @@
+#include "receive.h"
+#include "cluster/cluster.h"
+#include "controllers.h"
 #include "controllers/pod_objects.h"
-#include "core_internal.h"
+#include "keys/keys.h"
+#include "members/members.h"
+#include "records/records.h"
+#include "registers/registers.h"
+#include "replication/replication.h"
 #include "writes/commits.h"
+#include "writes/writes.h"
+
+/* Maximum records of one stream message that are gossiped onward. */
+#define SPREAD_STREAM_MAX 16
+/* After a bulk transfer from one peer, other peers are not used as a source for this long. */
+#define SYNC_SOURCE_MS 1000
 
 /* Handles a membership message. Returns false if the rest of the payload must be dropped. */
 static bool take_swim(struct core *core, uint64_t node, const struct address *address,

@@ -17,9 +17,9 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "core/controllers/control_internal.h"
 #include "model/decode/workload.h"
 #include "network/podnet.h"
+#include "state/workloads.h"
 
 #define LOOK_MS    50
 #define KEY_FORMAT "deployments.apps/default/web-%u"

@@ -5,13 +5,14 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "control_internal.h"
 #include "model/decode/network_policy.h"
 #include "model/decode/workload.h"
 #include "podspec/podspec.h"
+#include "reconcile/reconcile.h"
 #include "scrapes/usage.h"
 #include "server/route.h"
 #include "shoal/quarantine.h"
+#include "state/workloads.h"
 
 #define DISK_WAIT_MS 800
 

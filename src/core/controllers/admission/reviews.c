@@ -7,7 +7,9 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "control_internal.h"
+#include "state/members.h"
+#include "state/tracked_volumes.h"
+#include "state/workloads.h"
 
 /* A request is forgotten after this time, which is longer than several webhooks can take. */
 #define REVIEW_MS      180000

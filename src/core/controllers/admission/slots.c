@@ -2,8 +2,10 @@
 #include "admission.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "model/pod/admitted.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 /* ---- Matching */
 

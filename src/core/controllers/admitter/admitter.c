@@ -6,9 +6,14 @@
 #include "admission/reviews.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "model/pod/admitted.h"
 #include "model/validation/canonical.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 /* How long the replacement of a dead node's pod waits for webhooks, which may have died with it. */
 #define FAILOVER_WAIT_MS 2000

@@ -4,10 +4,12 @@
 #include "admission/admission.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "model/object/finalizers.h"
 #include "model/pod/admitted.h"
 #include "pods/pending.h"
+#include "state/assignment_order.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 /* The retry interval while the Pod's name is taken, or the store rejects a write. */
 #define RETRY_MS 1000

@@ -6,7 +6,9 @@
 #include "admission/admission.h"
 #include "base/compare.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
+#include "state/members.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
 
 #define SWEEP_MS 30000
 /* Limits the deletions of one sweep. */

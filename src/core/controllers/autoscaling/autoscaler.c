@@ -8,6 +8,11 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "usage_cache.h"
 
 /* How long pods may take to start in a workload without progressDeadlineSeconds. This is the

@@ -10,6 +10,7 @@
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
 #include "scale_target.h"
+#include "state/members.h"
 #include "writes/writer.h"
 
 /* Minimum interval between writes that only refresh the displayed metrics. Every write goes to all

@@ -5,11 +5,12 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "control_internal.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/sizes.h"
 #include "model/units/quantity.h"
+#include "state/assignment_order.h"
+#include "state/workloads.h"
 #include "usage_cache.h"
 
 /* ---- Pod usage */

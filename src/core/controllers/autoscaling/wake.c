@@ -10,7 +10,10 @@
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "scale_target.h"
+#include "state/members.h"
 #include "state/owner_index.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "writes/writer.h"
 
 /* Writes a decision on any node. It keeps the metrics that users see. */

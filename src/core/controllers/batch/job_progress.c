@@ -9,6 +9,7 @@
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "objects/object_controller.h"
+#include "state/workloads.h"
 #include "workload/attempts.h"
 
 /* Delay for a Job's result to become readable after it is written. The TTL is checked afterward. */

@@ -7,6 +7,7 @@
 #include "kinds/job.h"
 #include "model/object/failure_record.h"
 #include "model/object/owner.h"
+#include "state/workloads.h"
 #include "store/count.h"
 
 #define OUTCOME_MINUTE_MS 60000

@@ -2,9 +2,12 @@
 
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "control_internal.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/workloads.h"
 
 /* The ordinal of a new pod whose slot is not known. No real pod has it. */
 #define UNKNOWN_ORDINAL SLOTS_MAX

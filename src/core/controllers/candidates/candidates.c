@@ -7,6 +7,9 @@
 #include "base/memory.h"
 #include "controllers/source_names.h"
 #include "model/object/source_copy.h"
+#include "state/assignment_order.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 /* Score weights for bin packing. Node preferences rank first, then the number of the workload's
  * replicas on the node, then the node's load. Higher is better for each. */

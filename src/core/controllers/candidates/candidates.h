@@ -4,6 +4,7 @@
 
 #include "affinity.h"
 #include "control_internal.h"
+#include "templates/templates.h"
 
 /* ---- candidates.c */
 /* Maximum distinct zones. All further zones count as one. */
@@ -112,5 +113,18 @@ bool slot_has_declines(const struct reconcile_context *ctx, const struct control
 /* Returns true if `node` has a valid decline or refusal of the slot at the current generation. */
 bool slot_declined(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, uint64_t node);
+
+/* How long a decline is valid. Afterward the node is a candidate again. */
+#define DECLINE_HOLD_MS 15000
+/* How long a decline due to inter-pod affinity or volumes is valid. It is short because the
+ * conflicting pods may leave at any time, and an offer may overtake a new volume. */
+#define SHORT_HOLD_MS 1000
+/* How long a decline is valid if the node could not start the pod. */
+#define REJECTED_HOLD_MS 600000
+/* How long a decline is valid after the node evicted the pod. A pod that filled a disk would soon
+ * fill it again. */
+#define FAILED_HOLD_MS 60000
+/* The hold of a *refusal*: a decline that only answers an offer for which the node has no room. */
+#define REFUSAL_HOLD_MS 100
 
 #endif

@@ -1,7 +1,9 @@
 /* Publishes why this node does not take a pod (proto/placement.md 2). */
 #include "base/bytes.h"
 #include "candidates/candidates.h"
-#include "control_internal.h"
+#include "state/pods.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
 
 bool decline_is_rejection(const struct wire_decline *decline)
 {

@@ -2,11 +2,16 @@
  * (proto/placement.md). */
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/memory_auto.h"
 #include "candidates/candidates.h"
 #include "candidates/room.h"
-#include "control_internal.h"
+#include "claims/constraints.h"
 #include "model/pod/admitted.h"
+#include "state/members.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 /* Nodes that declined the slot at the current generation. There are few, because nodes are tried in
  * turn. */

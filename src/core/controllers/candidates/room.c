@@ -6,6 +6,9 @@
 #include "base/minmax.h"
 #include "candidates/candidates.h"
 #include "controllers/priority.h"
+#include "state/tracked_volumes.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
 
 struct node_reader {
     const struct control *control;

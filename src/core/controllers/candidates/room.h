@@ -4,6 +4,7 @@
 #define SHOAL_CONTROLLERS_CANDIDATES_ROOM_H
 
 #include "control_internal.h"
+#include "state/workloads.h"
 
 struct preferences;
 

@@ -8,7 +8,6 @@
 #include "claims/duplicates.h"
 #include "claims/matching.h"
 #include "claims/siblings.h"
-#include "control_internal.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
 #include "model/object/finalizers.h"
@@ -17,6 +16,7 @@
 #include "model/object/volume_copy.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
+#include "state/members.h"
 
 /* The cost of reading one PVC's binding, added to `read_bytes`. */
 #define BINDING_BYTES 128

@@ -3,9 +3,12 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "claims/constraints.h"
 #include "claims/matching.h"
 #include "controllers/storage_classes.h"
 #include "model/object/owner.h"
+#include "state/members.h"
+#include "state/pods.h"
 
 /* Returns true if the PVC has an external volume, or is about to get one. */
 static bool describe_external(const struct control_view *view, const struct store_object *pvc,

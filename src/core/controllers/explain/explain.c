@@ -6,8 +6,14 @@
 
 #include "base/memory_auto.h"
 #include "candidates/room.h"
-#include "control_internal.h"
 #include "scheduling/scheduling.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
+#include "status/pending_reason.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 /* Maximum slots listed per workload. Slots without a Ready pod come first. */
 #define SLOTS_SHOWN_MAX 50

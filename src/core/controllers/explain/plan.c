@@ -7,10 +7,14 @@
 #include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "claims/constraints.h"
-#include "control_internal.h"
 #include "model/object/scale_decision.h"
 #include "scheduling/scheduling.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "workload/kept_slots.h"
+#include "workload/workload.h"
 
 #define PODS_SHOWN_MAX 1000
 

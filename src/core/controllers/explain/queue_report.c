@@ -4,6 +4,8 @@
 
 #include "candidates/room.h"
 #include "model/encoding/json_field.h"
+#include "state/members.h"
+#include "state/workloads.h"
 
 /* Each item's reason takes a pass over the nodes. */
 #define ITEMS_MAX 10

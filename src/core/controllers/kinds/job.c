@@ -13,6 +13,7 @@
 #include "kinds/job_policy.h"
 #include "model/encoding/json_field.h"
 #include "state/index_ranges.h"
+#include "state/workloads.h"
 
 /* Initial retry delay after a pod fails, as in Kubernetes. It doubles with each failure. */
 #define RETRY_MS     10000

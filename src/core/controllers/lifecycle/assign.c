@@ -1,16 +1,28 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "candidates/candidates.h"
 #include "candidates/room.h"
+#include "claims/constraints.h"
 #include "claims/external.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "lifecycle/phase.h"
+#include "state/disk_wait.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 #include "store/limits.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
+
+/* Time for a new assignment to reach competing nodes: a LAN round trip plus 20 ms of gossip
+ * delay. */
+#define INTENT_ROUND_MS 100
 
 /* Retry interval while a pod of another workload has the name or the node of a slot. */
 #define NAME_RETRY_MS 1000

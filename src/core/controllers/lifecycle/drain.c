@@ -3,8 +3,10 @@
  * shortly afterward the pod is stopped. */
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "control_internal.h"
 #include "controllers/pod_use.h"
+#include "lifecycle/lifecycle.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 /* How long a pod keeps serving after the last node confirms its removal from the endpoints. This
  * lets that node's proxy catch up and in-flight connections arrive, even under load. */

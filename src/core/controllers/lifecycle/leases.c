@@ -26,9 +26,32 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "control_internal.h"
+#include "claims/constraints.h"
 #include "lifecycle/lease_stops.h"
+#include "lifecycle/lifecycle.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "volumes/replication.h"
+
+struct control_lease {
+    TAILQ_ENTRY(control_lease) link;
+    struct control_pod *pod; /* NULL if the pod is gone and the lease is to be released. */
+    uint8_t pod_uid[16];
+    char *name;
+    uint64_t ticket; /* Identifies the outstanding request; 0 if there is none. */
+    enum control_lease_outcome outcome;
+    uint64_t token;                   /* Token of the last lease grant; 0 if never granted. */
+    struct wire_chosen_ballot ballot; /* Of the last grant; zeroed if it cannot be extended. */
+    bool is_extending;                /* The last request was an extension. */
+    bool is_assumed;         /* The pod was adopted, and only the shim knows when its lease ends. */
+    boot_ms_t until_boot_ms; /* The pod may run until this time; 0 if it may not run. */
+    boot_ms_t next_request_boot_ms; /* When to send the next lease request. */
+    boot_ms_t start_boot_ms;        /* The pod does not start before this time. */
+    bool shared;                    /* The holder is the Job, not the pod. */
+    uint64_t again_ms;              /* The retry delay; 0 unless the last request failed. */
+    char holder[64]; /* The node that holds the lease if it is taken; may be truncated. */
+};
 
 /* A pod is killed this long before its lease expires. */
 #define KILL_MS 1000

@@ -8,7 +8,12 @@
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
 #include "objects/object_controller.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 #include "status/permits.h"
+#include "templates/templates.h"
 
 /* A deleted Pod without an assignment fails after this time, in which one can still arrive. */
 #define ABSENT_MS 5000

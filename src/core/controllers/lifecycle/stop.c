@@ -3,8 +3,12 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "lifecycle/phase.h"
+#include "state/disk_wait.h"
+#include "state/pods.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
 #include "volumes/replication.h"
 
 static void pod_free(struct control *control, struct control_pod *pod)

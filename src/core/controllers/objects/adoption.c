@@ -10,12 +10,13 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
-#include "control_internal.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
 #include "object_controller.h"
+#include "state/members.h"
 #include "state/owner_index.h"
+#include "state/workloads.h"
 
 /* Delay before a pass resumes after it has used up its budget. */
 #define PAUSE_MS 20

@@ -7,7 +7,6 @@
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "claims/duplicates.h"
-#include "control_internal.h"
 #include "controllers/pod_objects.h"
 #include "custom_objects.h"
 #include "model/decode/workload.h"
@@ -17,8 +16,11 @@
 #include "model/object/statefulset_retention.h"
 #include "namespaces.h"
 #include "object_controller.h"
+#include "state/assignment_order.h"
 #include "state/owner_index.h"
+#include "state/workloads.h"
 #include "templates/saved.h"
+#include "templates/templates.h"
 
 /* How long to wait for an unknown owner to arrive, such as from a briefly partitioned node. */
 #define UNKNOWN_OWNER_MS 60000

@@ -5,10 +5,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "control_internal.h"
 #include "model/object/reseal.h"
 #include "model/pod/config_refs.h"
 #include "object_controller.h"
+#include "state/workloads.h"
 
 #define RESTART_ANNOTATION "shoal.dev/restart-on-change"
 /* Template annotation that holds the version of the ConfigMap or Secret change that caused the last

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "model/object/failure_record.h"
+#include "state/workloads.h"
 #include "writes/writer.h"
 
 /* A container that exits sooner has failed to start, for example because its database is not up

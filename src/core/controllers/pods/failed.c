@@ -2,7 +2,11 @@
  * Kubernetes, its slot becomes free, and its assignment stays for a while so that users can see
  * what happened. A controller opts out with `failed_keeps_slot`. */
 #include "base/memory_auto.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
+#include "pods/pods.h"
+#include "state/assignment_order.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 /* How long a failed pod stays visible: enough for an operator to find it, without cluttering
  * `status`. */

@@ -7,6 +7,7 @@
 #ifndef SHOAL_CONTROLLERS_PODS_PENDING_H
 #define SHOAL_CONTROLLERS_PODS_PENDING_H
 
+#include "candidates/candidates.h"
 #include "control_internal.h"
 
 /* Stores the pod of `record`, which must have a `pod_uid` and a `workload`. Returns false if it

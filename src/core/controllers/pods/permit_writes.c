@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "control_internal.h"
 #include "model/object/owner.h"
+#include "state/workloads.h"
 #include "status/permits.h"
 #include "writes/writer.h"
 

@@ -6,11 +6,12 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "control_internal.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 #include "store/count.h"
 
 /* A waiting pod is checked again after RETRY_MS, and later if the check was expensive. */

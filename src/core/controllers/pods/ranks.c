@@ -1,9 +1,14 @@
 /* Has the local pods of a gang join its attempts and leave them (proto/placement.md 17). */
 #include "base/bytes.h"
-#include "control_internal.h"
+#include "claims/constraints.h"
 #include "controllers/gangs.h"
 #include "kinds/gang.h"
 #include "kinds/job.h"
+#include "lifecycle/lifecycle.h"
+#include "pods/pods.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "workload/attempts.h"
 
 /* Polling interval while this node has not caught up with its peers. */

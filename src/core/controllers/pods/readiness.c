@@ -2,9 +2,11 @@
  * readiness gate must be True in the status that clients wrote (model/object/status_register.h). */
 #include <string.h>
 
-#include "control_internal.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
+#include "pods/pods.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 /* Returns the version of the workload that the pod runs; empty if it is not stored. */
 static struct bytes body_of(const struct reconcile_context *ctx,

@@ -3,13 +3,20 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "control_internal.h"
+#include "claims/constraints.h"
 #include "controllers/lease_stops.h"
 #include "lifecycle/lease_stops.h"
+#include "lifecycle/lifecycle.h"
 #include "lifecycle/phase.h"
 #include "pods/crashes.h"
+#include "pods/pods.h"
+#include "state/pods.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "volumes/csi.h"
 #include "volumes/replication.h"
+#include "workload/workload.h"
 
 /* Builds a minimal spec from an assignment's requests, for the allocator, when the pod's version is
  * unknown. */

@@ -5,10 +5,12 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "control_internal.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
 #include "quota_wait.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 /* The next assignment of a pod, with the memory that it points to. */
 struct resize_draft {

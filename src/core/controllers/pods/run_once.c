@@ -2,8 +2,14 @@
 
 #include "base/bytes.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
+#include "state/assignment_order.h"
+#include "state/disk_wait.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 #include "status/permits.h"
+#include "workload/workload.h"
 
 /* Retry delay after a rejected write, and polling interval for changes that raise no event. */
 #define RETRY_MS 1000

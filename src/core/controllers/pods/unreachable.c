@@ -2,8 +2,12 @@
 
 #include "base/memory.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 #include "status/permits.h"
 
 /* ---- Toleration time */

@@ -4,8 +4,9 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
-#include "control_internal.h"
 #include "controllers/pod_use.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 /* A turn lasts as long as the pod took to start, within these limits. */
 #define TURN_MS_MIN 10000

@@ -1,10 +1,14 @@
 #include "controllers/changes.h"
 
+#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "control_internal.h"
 #include "model/object/revision.h"
+#include "reconcile/reconcile.h"
+#include "scheduling/scheduling.h"
+#include "state/workloads.h"
 #include "templates/retention.h"
+#include "workload/workload.h"
 
 struct queued_change {
     char *key;

@@ -4,9 +4,14 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "claims/constraints.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "lifecycle/phase.h"
+#include "reconcile/reconcile.h"
 #include "scheduling/scheduling.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "volumes/replication.h"
 
 /* How long a pod outstays a NoExecute taint while its replacement has no node, or is not Ready. */

@@ -5,8 +5,8 @@
 
 #include "autoscaling/autoscaler.h"
 #include "base/assert.h"
+#include "claims/constraints.h"
 #include "claims/matching.h"
-#include "control_internal.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
@@ -15,9 +15,11 @@
 #include "objects/custom_objects.h"
 #include "objects/namespaces.h"
 #include "objects/status_collector.h"
+#include "pods/pods.h"
 #include "scheduling/scheduling.h"
 #include "state/owner_index.h"
 #include "state/work_queue.h"
+#include "state/workloads.h"
 #include "writes/writer.h"
 
 /* ConfigMaps and Secrets that change within this time cause a single restart. */

@@ -1,13 +1,17 @@
 /* Handles the runtime's reports about local pods, and requests to stop them. */
 #include <string.h>
 
-#include "control_internal.h"
 #include "controllers/control.h"
 #include "kinds/job_policy.h"
 #include "lifecycle/lease_stops.h"
+#include "lifecycle/lifecycle.h"
 #include "lifecycle/phase.h"
 #include "pods/crashes.h"
+#include "pods/mirrors.h"
+#include "pods/pods.h"
 #include "scheduling/scheduling.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 static bool has_images(const struct wire_assignment *assignment)
 {

@@ -1,13 +1,24 @@
 #include <string.h>
 
+#include "admission/admission.h"
 #include "autoscaling/autoscaler.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "model/object/finalizers.h"
+#include "pods/mirrors.h"
 #include "pods/pending.h"
+#include "pods/pods.h"
 #include "pods/quota_wait.h"
+#include "pods/unreachable.h"
+#include "reconcile/reconcile.h"
 #include "scheduling/scheduling.h"
+#include "state/disk_wait.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 #include "templates/retention.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 /* Stops local pods whose workload was deleted or scaled down. */
 static void stop_unwanted(const struct reconcile_context *ctx,

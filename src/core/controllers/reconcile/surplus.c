@@ -1,6 +1,14 @@
 /* Stops the local pods that their slots do not want: duplicates, and pods of other templates. */
 #include "base/bytes.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
+#include "pods/unreachable.h"
+#include "reconcile/reconcile.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
+#include "workload/workload.h"
 
 /* A standalone Pod is down while it restarts. Edits within this time cause a single restart, and
  * the client that made them can still read and update the running pod. */

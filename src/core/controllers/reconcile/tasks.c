@@ -4,6 +4,9 @@
 #include "objects/namespaces.h"
 #include "objects/status_collector.h"
 #include "reconcile/objects.h"
+#include "reconcile/reconcile.h"
+#include "state/workloads.h"
+#include "workload/workload.h"
 #include "writes/writer.h"
 
 /* Maximum objects per call, so that deleting a large namespace does not stall the agent. */

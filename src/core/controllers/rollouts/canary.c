@@ -14,7 +14,6 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "controllers/canaries.h"
 #include "model/decode/ingress.h"
 #include "model/decode/service.h"
@@ -23,6 +22,7 @@
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
+#include "state/workloads.h"
 
 /* Interval for polling the canary's pods, because pod changes do not trigger this controller.
  * Equals the shortest probe period. */

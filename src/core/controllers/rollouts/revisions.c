@@ -8,7 +8,6 @@
 
 #include "base/ascii.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
@@ -18,7 +17,9 @@
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
 #include "state/owner_index.h"
+#include "state/workloads.h"
 #include "status/revision_status.h"
+#include "templates/templates.h"
 
 /* Caps revisionHistoryLimit, because the store's size is limited. */
 #define REVISIONS_KEPT_MAX 50

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "controllers/quota_usage.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -18,7 +17,9 @@
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
 #include "state/owner_index.h"
+#include "state/workloads.h"
 #include "status/revision_status.h"
+#include "templates/templates.h"
 
 static const char *annotation(const struct store_object *object, const char *name)
 {

@@ -9,8 +9,13 @@
  * unchanged. */
 #include <string.h>
 
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "scheduling.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "workload/workload.h"
 
 /* Delays before moving a pod, because a violation may resolve itself: surplus pods stop after a
  * partition, and an affinity target may only be restarting. */

@@ -1,7 +1,11 @@
 #include "budgets.h"
 
 #include "base/memory.h"
+#include "candidates/affinity.h"
 #include "model/decode/disruption_budget.h"
+#include "state/tracked_volumes.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 /* One decision reads at most this many budgets. Further ones protect nothing. */
 #define BUDGETS_MAX 256

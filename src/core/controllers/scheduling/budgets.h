@@ -3,6 +3,7 @@
 #define SHOAL_CONTROLLERS_SCHEDULING_BUDGETS_H
 
 #include "control_internal.h"
+#include "templates/profiles.h"
 
 /* The budgets that one decision has read so far. Starts zeroed, and is valid until the store
  * changes. */

@@ -2,6 +2,10 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "scheduling.h"
+#include "state/members.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
+#include "workload/workload.h"
 
 bool workload_may_overlap(const struct control_workload *workload)
 {

@@ -3,11 +3,15 @@
  * timeout, it continues down the preference list. */
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "scheduling.h"
+#include "state/members.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
 
 struct plan {
     uint64_t *tentative; /* Number of this workload's pods planned for each member. */

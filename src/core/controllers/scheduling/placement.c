@@ -2,9 +2,23 @@
  * At first, a vacancy may have a *proposer*, which offers it to the best node. Afterward, the nodes
  * of its preference list take it in turn. If none of them has room, it waits in the queue,
  * and may preempt. When it gets a place there, it has a proposer again. */
+#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "lifecycle/lifecycle.h"
 #include "scheduling.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
+
+/* How long the node of an old pod offers its replacement, before other nodes take it in turn. */
+#define REPLACEMENT_SPAN_MS 3000
+/* How long an old pod of a rollout is missing before it is replaced. The update that allowed it to
+ * stop may arrive after the one that reports its end. */
+#define RESTORE_DELAY_MS 2000
 
 /* A node whose turn to fill a slot is more than this many turns away does not compute its exact
  * rank yet. By then (5 s), another node has nearly always filled the slot. */

@@ -6,16 +6,25 @@
  * rescheduled like any lost pod. */
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "budgets.h"
 #include "candidates/room.h"
-#include "control_internal.h"
 #include "controllers/priority.h"
+#include "lifecycle/lifecycle.h"
 #include "lifecycle/phase.h"
 #include "placement/preemption.h"
 #include "scheduling.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
+#include "status/pending_reason.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 /* Delay before preempting, so that nodes with free capacity get the first chance. */
 #define PREEMPT_DELAY_MS 1000

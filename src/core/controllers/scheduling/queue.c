@@ -3,11 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/integer.h"
 #include "base/memory_auto.h"
 #include "candidates/room.h"
 #include "scheduling.h"
+#include "state/members.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "workload/attempts.h"
+#include "workload/workload.h"
 
 /* How often the nodes of one workload's vacancies are looked up in a reconciliation. Consecutive
  * vacancies that are alike count once. Further ones take only what the queue leaves. */

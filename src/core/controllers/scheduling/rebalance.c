@@ -10,9 +10,13 @@
 
 #include "base/memory.h"
 
+#include "admission/admission.h"
 #include "base/backoff.h"
-#include "control_internal.h"
 #include "scheduling.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "workload/workload.h"
 
 /* Interval between the pod moves that one node starts. */
 #define STEP_MS 300

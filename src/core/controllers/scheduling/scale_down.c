@@ -2,7 +2,10 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "scheduling/scheduling.h"
+#include "state/members.h"
+#include "state/workloads.h"
 #include "workload/kept_slots.h"
+#include "workload/workload.h"
 #include "writes/writer.h"
 
 /* The node that wrote the replica count chooses at once. The workload's coordinator chooses only

@@ -6,6 +6,7 @@
 #include "control_internal.h"
 #include "controllers/priority.h"
 #include "placement/preemption.h"
+#include "templates/templates.h"
 
 /* ---- affinity_violations.c */
 /* Moves or stops the workload's local pods that violate inter-pod rules. */
@@ -129,5 +130,21 @@ void rejection_move(const struct reconcile_context *ctx, struct control_workload
 /* ---- scale_down.c */
 /* Records which slots the workload keeps, if that is needed and it is this node's turn. */
 void scale_down_choose(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* The successor of rank r takes over a vacant slot after r times this delay. */
+#define SUCCESSOR_STEP_MS 300
+/* Extra delay for a successor that runs more of the workload's replicas than the first successor.
+ * It is longer than the 1 s in which all nodes learn of a death. */
+#define SUCCESSOR_CROWDED_MS 1500
+/* How long other nodes wait before filling a slot that was never assigned. This lets the node that
+ * received the workload offer the slot first. */
+#define FIRST_PLACEMENT_WAIT_MS 1000
+/* An unanswered offer goes to the next candidate after this time. */
+#define OFFER_RETRY_MS 300
+/* How long a node keeps offering the slots of a workload that a client wrote through it. */
+#define OFFER_SPAN_MS 10000
+/* Number of top-ranked candidates whose load is compared when placing a new slot. They are also
+ * notified of an assignment first. */
+#define TOP_CANDIDATES 4
 
 #endif

@@ -2,6 +2,7 @@
  * victim, and a busy one whose turn is over is the most expensive. */
 #include "base/minmax.h"
 #include "scheduling.h"
+#include "state/workloads.h"
 
 /* A model does not displace a pod of lower priority that has started or run for less than this. */
 #define OUTRANKED_TURN_MS 20000

@@ -1,6 +1,7 @@
 #include <string.h>
 
-#include "control_internal.h"
+#include "state/assignment_order.h"
+#include "state/workloads.h"
 
 struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
 {

@@ -3,8 +3,10 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "control_internal.h"
 #include "model/object/owner.h"
+#include "state/pods.h"
+#include "state/tracked_volumes.h"
+#include "state/workloads.h"
 
 /* The cost of reading the handles of a few hundred PersistentVolumes; see RUN_BYTES_MAX. */
 #define ALIAS_SEARCH_BYTES 8192

@@ -3,9 +3,9 @@
 
 #include "base/bisect.h"
 #include "base/hash.h"
-#include "control_internal.h"
 #include "model/object/owner.h"
 #include "pods/unreachable.h"
+#include "state/members.h"
 
 const struct control_member *member_of(const struct control_view *view, uint64_t node)
 {

@@ -30,4 +30,7 @@ void owned_free(struct object_tasks *tasks);
  * search. */
 bool owned_may_include_pvc(const struct object_tasks *tasks, const char *owner);
 
+/* Returns the Namespace if it is terminating, and otherwise NULL. */
+const struct store_object *namespaces_find_terminating(const struct store *store, const char *name);
+
 #endif

@@ -2,9 +2,9 @@
 
 #include "base/compare.h"
 #include "base/memory.h"
-#include "control_internal.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
+#include "state/workloads.h"
 #include "store/pod_phase.h"
 
 static int compare_pending(const struct pending_pod *a, const struct pending_pod *b)

@@ -4,8 +4,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/state_table.h"
-#include "control_internal.h"
 #include "model/object/owner.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 /* The transitions of proto/placement.md 2 and 5.2. */
 static const struct state_row pod_states[] = {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "model/object/owner.h"
+#include "state/workloads.h"
 
 /* Maximum length of the name prefix, leaving room for a UID and a suffix. */
 #define NAME_CHARS_MAX 200

@@ -6,7 +6,8 @@
 
 #include "base/assert.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
 
 #define HISTORIES_MIN 1
 

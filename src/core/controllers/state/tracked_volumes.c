@@ -3,6 +3,9 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "state/pods.h"
+#include "state/tracked_volumes.h"
+#include "state/workloads.h"
 #include "volumes/binding_changes.h"
 #include "volumes/replication.h"
 

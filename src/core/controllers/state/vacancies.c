@@ -1,6 +1,8 @@
 /* Looks up the pods that a workload lacks. scheduling/demand.c lists them. */
+#include "state/vacancies.h"
 #include "base/bisect.h"
-#include "control_internal.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
 
 const struct vacancy *vacancy_find(const struct control_workload *workload, uint32_t ordinal,
                                    uint64_t template_hash)

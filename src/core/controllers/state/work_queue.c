@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "control_internal.h"
+#include "state/members.h"
 #include "state/owner_index.h"
 
 /* How much longer each successive node in an object's preference list waits. It therefore acts only

@@ -28,4 +28,12 @@ boot_ms_t tasks_deadline(const struct object_tasks *tasks);
 /* Queues an object. With `at_once`, this node does not wait for its turn. */
 void task_due(struct object_tasks *tasks, const char *key, boot_ms_t due_boot_ms, bool at_once);
 
+struct reconcile_context;
+
+/* Schedules the object's controllers no later than `boot_ms`. */
+void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Removes the first task, which must be due. Returns false if its object is gone, or if the task
+ * was postponed because it is not this node's turn. */
+bool tasks_take(const struct reconcile_context *ctx, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+
 #endif

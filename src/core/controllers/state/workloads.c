@@ -4,8 +4,9 @@
 #include "base/json_skip.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "control_internal.h"
 #include "controllers/control.h"
+#include "state/assignment_order.h"
+#include "state/workloads.h"
 
 /* Delay per unit of the UID's first byte, which staggers the workloads with affinity rules over one
  * second. */

@@ -3,12 +3,22 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory_auto.h"
+#include "candidates/candidates.h"
 #include "candidates/room.h"
-#include "control_internal.h"
+#include "claims/constraints.h"
 #include "pods/unreachable.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
+#include "status/pending_reason.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 #define REASONS_MAX 8
 

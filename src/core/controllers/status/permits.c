@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "state/workloads.h"
 
 const struct kube_permit *verdict_read(const struct store *store,
                                        const struct control_workload *workload, uint32_t ordinal)

@@ -11,6 +11,7 @@
 #include "control_internal.h"
 #include "controllers/control.h"
 #include "state/progress_records.h"
+#include "state/workloads.h"
 
 struct reconcile_context;
 struct control_workload;

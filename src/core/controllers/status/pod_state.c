@@ -2,6 +2,8 @@
 #include "base/bytes.h"
 #include "controllers/pod_objects.h"
 #include "model/pod/mirror.h"
+#include "state/members.h"
+#include "state/workloads.h"
 #include "status/pod_record.h"
 
 /* Completes the state of an unfinished Pod that has no visible assignment. A released one bridges

@@ -1,7 +1,8 @@
 /* How a run-once Pod ended, as its permit or verdict records it. */
 #include "base/bytes.h"
-#include "control_internal.h"
 #include "model/encoding/json_slice.h"
+#include "state/members.h"
+#include "state/workloads.h"
 #include "status/permits.h"
 #include "status/pod_record.h"
 

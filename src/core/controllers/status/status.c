@@ -1,9 +1,14 @@
 /* Builds the status of a workload, as shown to users. */
 
+#include "admission/admission.h"
 #include "base/memory.h"
-#include "control_internal.h"
+#include "state/assignment_order.h"
+#include "state/workloads.h"
 #include "status/pending_counts.h"
+#include "status/pending_reason.h"
 #include "status/revision_status.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 #define PENDING_SHOWN_MAX 10
 

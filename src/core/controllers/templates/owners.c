@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "control_internal.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -10,6 +9,10 @@
 #include "model/pod/admitted.h"
 #include "model/pod/mirror.h"
 #include "objects/object_controller.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object)
 {

@@ -3,9 +3,10 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "control_internal.h"
 #include "controllers/priority.h"
 #include "pods/unreachable.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 /* With more profiles than this, it is no cheaper to compare them than to visit the pods. */
 #define PROFILES_COMPARED_MAX 8

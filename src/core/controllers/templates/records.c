@@ -7,11 +7,13 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 /* A record is named UID.TEMPLATE.SLOT.ID, and a failure UID.refused.NODE, where UID is that of the
  * workload. The other parts have 16 hex digits. */

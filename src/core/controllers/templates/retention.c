@@ -6,6 +6,10 @@
 #include "base/minmax.h"
 #include "controllers/changes.h"
 #include "model/object/finalizers.h"
+#include "state/members.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
+#include "templates/records.h"
 
 /* How much longer each successive node waits before it writes a missing record. */
 #define SAVE_TURN_MS 300

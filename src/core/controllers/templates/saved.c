@@ -12,6 +12,9 @@
 #include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
+#include "state/assignment_order.h"
+#include "state/workloads.h"
+#include "templates/records.h"
 
 #define SAVED_PREFIX   "jobprogresses.shoal.dev/"
 #define SAVED_TEMPLATE ".template."

@@ -9,12 +9,15 @@
 #include <stdio.h>
 
 #include "base/memory_auto.h"
+#include "claims/drivers.h"
 #include "claims/matching.h"
 #include "csi.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "replication.h"
+#include "state/members.h"
+#include "state/pods.h"
 #include "writes/writer.h"
 
 /* One reconciliation. */

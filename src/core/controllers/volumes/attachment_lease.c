@@ -8,9 +8,11 @@
 #include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "csi.h"
+#include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "replication.h"
+#include "state/members.h"
 
 /* How often the register is read while another node has the lease, or no majority responds. */
 #define READ_AGAIN_MS 500

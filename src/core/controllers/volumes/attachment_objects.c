@@ -1,10 +1,12 @@
 /* Finds and deletes VolumeAttachments, also those that nobody tracks (docs/adr/0235). */
 #include "base/ascii.h"
+#include "claims/drivers.h"
 #include "claims/matching.h"
 #include "csi.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "objects/object_controller.h"
+#include "state/members.h"
 #include "writes/writer.h"
 
 /* Real attachers add a finalizer with this prefix before they attach a volume. For a driver without

@@ -10,6 +10,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "objects/object_controller.h"
+#include "state/members.h"
 #include "writes/writer.h"
 
 /* The PersistentVolumes of one storage that are pinned to a node, and to any other. */

@@ -2,11 +2,15 @@
  * volume are stopped before its lease expires. */
 #include <stdio.h>
 
+#include "claims/drivers.h"
 #include "claims/matching.h"
 #include "controllers/csi.h"
 #include "csi.h"
+#include "lifecycle/lifecycle.h"
 #include "model/encoding/json_slice.h"
 #include "replication.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 
 /* How often an attachment is reconciled while it waits for the attacher or for another node. */
 #define ATTACH_POLL_MS 250

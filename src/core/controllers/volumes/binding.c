@@ -10,14 +10,18 @@
 #include "claims/constraints.h"
 #include "claims/duplicates.h"
 #include "claims/matching.h"
-#include "control_internal.h"
+#include "lifecycle/lifecycle.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/workloads.h"
 #include "volumes/csi.h"
 #include "volumes/replication.h"
+#include "writes/writer.h"
 
 /* Maximum register requests that are pending or have an unread response. This is well below a
  * voter's limit of 256. */

@@ -6,6 +6,7 @@
 
 #include "base/memory_auto.h"
 #include "base/state_table.h"
+#include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
 

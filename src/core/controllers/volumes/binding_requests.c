@@ -3,9 +3,11 @@
 
 #include "base/memory_auto.h"
 #include "binding_changes.h"
+#include "claims/constraints.h"
 #include "claims/matching.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
+#include "state/members.h"
 #include "volumes/replication.h"
 
 void binding_name_node(const struct control_view *view, uint64_t node,

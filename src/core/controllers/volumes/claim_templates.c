@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "control_internal.h"
 #include "controllers/storage_classes.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
@@ -24,7 +23,9 @@
 #include "model/object/storage_class.h"
 #include "model/pod/mirror.h"
 #include "objects/object_controller.h"
+#include "state/owner_index.h"
 #include "store/lineage.h"
+#include "templates/templates.h"
 
 /* Maximum writes per reconciliation. A set may have thousands of replicas. */
 #define WRITES_MAX 64

@@ -1,13 +1,18 @@
 /* The PVCs of CSI drivers, from the request for a volume to the start of a pod. */
 #include "base/memory.h"
+#include "claims/drivers.h"
 #include "claims/external.h"
 #include "claims/matching.h"
 #include "claims/siblings.h"
 #include "controllers/storage_classes.h"
 #include "csi.h"
+#include "lifecycle/lifecycle.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/storage_class.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "writes/writer.h"
 
 /* ---- Provisioning */
 

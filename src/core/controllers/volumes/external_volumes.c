@@ -3,6 +3,7 @@
  * nothing on a node that has not caught up. */
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "claims/drivers.h"
 #include "controllers/csi.h"
 #include "csi.h"
 #include "model/encoding/json_parser.h"

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "model/object/volume_copy.h"
 #include "replication.h"
+#include "state/members.h"
 
 /* A failover begins once the volume's node has been down for this long, and checks the replicas
  * while the lease runs out. */

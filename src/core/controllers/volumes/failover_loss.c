@@ -6,8 +6,10 @@
  * agent is nothing left but the wall clock of the volume's node. */
 #include <stdio.h>
 
+#include "lifecycle/lifecycle.h"
 #include "model/units/timestamp.h"
 #include "replication.h"
+#include "state/members.h"
 
 #define AGE_UNKNOWN INT64_MAX
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "replication.h"
+#include "state/members.h"
 
 /* A request lapses unless the client repeats it within this time. */
 #define REQUEST_MS 5000

@@ -17,7 +17,13 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/minmax.h"
+#include "claims/constraints.h"
+#include "lifecycle/lifecycle.h"
 #include "replication.h"
+#include "state/members.h"
+#include "state/pods.h"
+#include "state/tracked_volumes.h"
+#include "state/workloads.h"
 
 /* Retry delay after a request that did not renew the lease. */
 #define RETRY_MS 250

@@ -4,11 +4,15 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "claims/constraints.h"
 #include "claims/matching.h"
 #include "claims/siblings.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
 #include "placement/eligibility.h"
+#include "state/tracked_volumes.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "volumes/replication.h"
 
 /* The cost of skipping one workload; see RUN_BYTES_MAX. */

@@ -6,6 +6,7 @@
 
 #include "model/object/replication.h"
 #include "move_check.h"
+#include "templates/templates.h"
 
 /* A larger group is replicated in parts, and cannot fail over. */
 #define GROUP_VOLUMES_MAX 16

@@ -2,6 +2,7 @@
  * it is gone (docs/adr/0187). fencing.c changes the leases, and the replicas' nodes refresh them.
  */
 #include "replication.h"
+#include "state/members.h"
 
 void handover_begin(struct control *control)
 {

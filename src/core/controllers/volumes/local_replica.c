@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "model/object/key_namespace.h"
 #include "replication.h"
+#include "state/members.h"
 #include "store/deleted_version.h"
 
 /* Further refreshes wait in line, except for those of a group that has begun. */

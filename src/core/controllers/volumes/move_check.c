@@ -2,10 +2,15 @@
 
 #include <string.h>
 
+#include "candidates/affinity.h"
 #include "claims/constraints.h"
 #include "claims/siblings.h"
 #include "controllers/volume_moves.h"
 #include "placement/eligibility.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 bool mounter_mounts(const struct control_view *view, const struct mounter *mounter, const char *key)
 {

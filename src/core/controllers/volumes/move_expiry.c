@@ -7,6 +7,7 @@
 #include "binding_changes.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
+#include "state/members.h"
 
 /* A move expires unless its client renews it within this time. Clients do so several times per
  * second. */

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "binding_changes.h"
 #include "claims/matching.h"
+#include "state/members.h"
 
 static enum binding_decision reject_move(struct error *error, const char *message)
 {

@@ -7,10 +7,11 @@
 
 #include "base/bytes.h"
 #include "claims/constraints.h"
-#include "control_internal.h"
 #include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "objects/object_controller.h"
+#include "state/members.h"
+#include "state/workloads.h"
 
 /* A pod that stops does not queue its PVCs, so the controller polls. */
 #define RECHECK_MS 500

@@ -2,6 +2,7 @@
  * docs/adr/0165). */
 #include "base/assert.h"
 #include "binding_changes.h"
+#include "claims/constraints.h"
 #include "model/object/owner.h"
 
 #define NOT_PROVISIONED                                                                            \

@@ -2,6 +2,7 @@
  * PVC could be bound again by a node that lacks the VolumeBinding. Each voter reads all registers,
  * one at a time, once per reset and once per restart. */
 #include "binding_changes.h"
+#include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 
 /* Frees a change that is done. Returns true unless it must be repeated. */

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "replication.h"
+#include "state/members.h"
 
 #define SURVEY_MS 5000
 /* A replica's node is replaced once it has been down for this long, which outlasts a reboot. */

@@ -5,6 +5,7 @@
 
 #include "controllers/volume_replicas.h"
 #include "group.h"
+#include "lifecycle/lifecycle.h"
 #include "state/volume_states.h"
 
 /* How often a tracked volume is reconciled if nothing wakes it. */

@@ -8,6 +8,7 @@
 #include "csi.h"
 #include "model/object/storage_class.h"
 #include "objects/object_controller.h"
+#include "state/members.h"
 #include "writes/writer.h"
 
 /* A volume also becomes available when its PVC is deleted or its node returns. Neither queues the

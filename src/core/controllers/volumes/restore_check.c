@@ -4,9 +4,9 @@
 
 #include "base/memory_auto.h"
 #include "claims/constraints.h"
-#include "control_internal.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
+#include "state/members.h"
 
 /* Limits the work of one check. Further templates and PVCs are not considered. */
 #define TEMPLATES_MAX 256

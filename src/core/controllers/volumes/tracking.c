@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "binding_changes.h"
+#include "claims/constraints.h"
 #include "csi.h"
 #include "model/object/owner.h"
 #include "volumes/replication.h"

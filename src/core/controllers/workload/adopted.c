@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
@@ -14,7 +13,11 @@
 #include "model/pod/mirror.h"
 #include "model/validation/canonical.h"
 #include "objects/object_controller.h"
+#include "state/assignment_order.h"
 #include "state/owner_index.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 
 static uint32_t less(uint32_t count, uint32_t taken)
 {

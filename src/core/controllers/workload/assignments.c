@@ -3,8 +3,12 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "control_internal.h"
+#include "state/assignment_order.h"
+#include "state/members.h"
 #include "state/progress_records.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 struct listed_pod {
     uint32_t slot;

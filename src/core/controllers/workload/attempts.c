@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "kinds/gang.h"
 #include "kinds/job_policy.h"
+#include "state/workloads.h"
 
 /* An attempt lasts this long after a rank has failed. The rank may only have noticed that a peer
  * was gone, and that peer's node must be able to report why, for example that it succeeded. */

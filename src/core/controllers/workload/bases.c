@@ -2,11 +2,16 @@
  * 5). The slots with one base are that template's count, like the replicas of an old ReplicaSet.
  * Every node derives the bases from the pods that it sees. */
 #include "base/json_foreach.h"
-#include "control_internal.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
+#include "state/assignment_order.h"
+#include "state/slot_history.h"
+#include "state/vacancies.h"
+#include "state/workloads.h"
 #include "store/count.h"
 #include "templates/retention.h"
+#include "templates/templates.h"
+#include "workload/workload.h"
 
 /* An updated slot returns to the old template if it has been vacant for this long. */
 #define FALL_BACK_MS 10000

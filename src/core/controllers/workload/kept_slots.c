@@ -10,6 +10,8 @@
 #include "state/index_ranges.h"
 #include "state/owner_index.h"
 #include "state/progress_records.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
 
 /* If no node has recorded a choice after this time, for example because the store is full, every
  * node gives up the highest slots. */

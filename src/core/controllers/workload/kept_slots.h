@@ -7,6 +7,7 @@
 #define SHOAL_CONTROLLERS_WORKLOAD_KEPT_SLOTS_H
 
 #include "control_internal.h"
+#include "state/workloads.h"
 
 struct slot_set {
     uint32_t count;

@@ -9,14 +9,16 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "control_internal.h"
 #include "controllers/finished.h"
 #include "kinds/job.h"
 #include "kinds/job_policy.h"
+#include "lifecycle/lifecycle.h"
 #include "model/encoding/json_slice.h"
 #include "state/index_ranges.h"
 #include "state/progress_records.h"
+#include "state/workloads.h"
 #include "workload/attempts.h"
+#include "workload/workload.h"
 
 void run_free(struct control_workload *workload)
 {

@@ -1,11 +1,12 @@
 /* Creates and frees workloads, and keeps their specs decoded. */
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/assert.h"
 #include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "batch/cron.h"
-#include "control_internal.h"
+#include "claims/constraints.h"
 #include "controllers/priority.h"
 #include "kinds/job_policy.h"
 #include "model/object/adoption.h"
@@ -13,8 +14,11 @@
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
+#include "state/workloads.h"
 #include "templates/retention.h"
+#include "templates/templates.h"
 #include "workload/kept_slots.h"
+#include "workload/workload.h"
 
 /* The work budget for one placement attempt is the object's size divided by ATTEMPT_SHARE, plus
  * ATTEMPT_BYTES_MIN for the resulting assignment or decline. */

@@ -5,9 +5,10 @@
 #include "admission/admission.h"
 #include "base/json_foreach.h"
 #include "base/memory_auto.h"
-#include "control_internal.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
+#include "state/workloads.h"
+#include "workload/workload.h"
 
 json_int_t quota_amount_of(const json_t *amounts, const char *resource)
 {

@@ -1,6 +1,7 @@
 #include "quota_objects.h"
 
 #include "base/ascii.h"
+#include "state/workloads.h"
 
 bool quota_skips(const struct control *control, const struct store_object *object)
 {

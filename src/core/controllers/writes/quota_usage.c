@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admission/admission.h"
 #include "base/memory.h"
-#include "control_internal.h"
 #include "model/admission/quota.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/gateway.h"
@@ -18,8 +18,11 @@
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
+#include "state/custom_resources.h"
+#include "state/workloads.h"
 #include "store/count.h"
 #include "store/pod_phase.h"
+#include "templates/templates.h"
 #include "writes/quota_objects.h"
 
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */

@@ -9,7 +9,10 @@
 #include "model/object/storage_class.h"
 #include "model/object/volume_policy.h"
 #include "model/validation/canonical.h"
+#include "state/members.h"
 #include "state/owner_index.h"
+#include "state/workloads.h"
+#include "templates/records.h"
 #include "writes/writer.h"
 
 /* The work budget for writing one Pod, besides its size; see RUN_BYTES_MAX. */

@@ -28,4 +28,14 @@ bool object_writer_has_missed_objects(const struct object_writer *writer);
 void progress_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                     struct progress_name name, json_t *fields);
 
+/* Writes an object owned by `owner`, as `object_write` (objects/object_controller.h) does inside a
+ * controller. */
+void object_create_owned(const struct reconcile_context *ctx, const struct store_object *owner,
+                         json_t *document);
+
+/* Writes `document` as the next version of `object`, unless that has changed meanwhile or this node
+ * is on the minority's side. A `document` of NULL deletes it. Nothing reports the outcome. */
+void object_submit_if_current(const struct reconcile_context *ctx,
+                              const struct store_object *object, const json_t *document);
+
 #endif

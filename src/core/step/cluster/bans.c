@@ -5,8 +5,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "core_internal.h"
+#include "cluster/cluster.h"
+#include "controllers.h"
+#include "members/members.h"
 #include "model/kube/shoal.h"
+#include "records/records.h"
 
 static void warn_of_own_ban(struct core *core)
 {

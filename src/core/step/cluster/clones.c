@@ -1,7 +1,9 @@
 /* Responds to identity checks and reports cloned disks (shoal/identity.h). */
 #include <stdio.h>
 
-#include "core_internal.h"
+#include "cluster/cluster.h"
+#include "members/members.h"
+#include "problems.h"
 #include "shoal/identity.h"
 
 /* How long a clone is reported after its last attempt to start. Service managers keep restarting

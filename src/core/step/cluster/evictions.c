@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "core_internal.h"
+#include "cluster/cluster.h"
 
 /* How long after startup a coordinator denies evictions. It may not yet know all pods, or which
  * evictions the previous coordinator allowed. */

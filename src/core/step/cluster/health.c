@@ -2,7 +2,10 @@
  * NoSchedule at first. It becomes NoExecute if the fault lasts, unless most live nodes have one. */
 #include "placement/health.h"
 
-#include "core_internal.h"
+#include "cluster/cluster.h"
+#include "members/members.h"
+#include "problems.h"
+#include "records/records.h"
 
 void node_health_note_problems(struct core *core)
 {

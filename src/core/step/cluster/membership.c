@@ -3,9 +3,13 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
-#include "core_internal.h"
+#include "cluster/cluster.h"
+#include "controllers.h"
+#include "members/members.h"
 #include "placement/eligibility.h"
+#include "records/records.h"
 #include "registers/roster_reset.h"
+#include "replication/replication.h"
 #include "writes/commits.h"
 
 /* The size of a digest without buckets, which has two fields. */

@@ -7,9 +7,13 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "core_internal.h"
+#include "cluster/cluster.h"
+#include "members/members.h"
+#include "problems.h"
 #include "records/deletion_scope.h"
 #include "records/features.h"
+#include "records/records.h"
+#include "registers/registers.h"
 
 /* An agent that is kept out contacts some member every few seconds. */
 #define FORGET_MS 60000

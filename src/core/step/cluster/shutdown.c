@@ -1,9 +1,12 @@
 #include "shoal/shutdown.h"
 
+#include "cluster/cluster.h"
+#include "controllers.h"
 #include "controllers/csi.h"
 #include "controllers/volume_replicas.h"
-#include "core_internal.h"
 #include "members/majority.h"
+#include "records/records.h"
+#include "registers/registers.h"
 #include "registers/voters.h"
 #include "shoal/volume_replicas.h"
 

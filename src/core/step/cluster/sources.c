@@ -5,9 +5,9 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "controllers/source_names.h"
-#include "core_internal.h"
 #include "model/decode/workload.h"
 #include "placement/source_queue.h"
+#include "registers/registers.h"
 
 struct source_copies {
     struct model_source_copy *items;

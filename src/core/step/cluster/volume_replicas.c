@@ -1,11 +1,12 @@
 #include "shoal/volume_replicas.h"
 
 #include "base/bytes.h"
+#include "controllers.h"
 #include "controllers/csi.h"
 #include "controllers/pvc_protection.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
-#include "core_internal.h"
+#include "registers/registers.h"
 #include "shoal/csi.h"
 #include "shoal/storage_classes.h"
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "core_internal.h"
+#include "keys/keys.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
 

@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory_auto.h"
-#include "core_internal.h"
+#include "members/members.h"
 #include "placement/eligibility.h"
 
 static void read_allocated(const struct core *core, struct control_member *candidate)

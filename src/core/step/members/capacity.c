@@ -1,10 +1,10 @@
 /* Cluster-wide object limits. See capacity.h and proto/state.md 7. */
 #include <stdio.h>
 
-#include "core_internal.h"
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
+#include "problems.h"
 #include "store/limits.h"
 
 #define OBJECTS_MAX_DEFAULT 100000

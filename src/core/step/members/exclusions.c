@@ -10,7 +10,7 @@
 #include "base/bisect.h"
 #include "base/compare.h"
 #include "base/memory.h"
-#include "core_internal.h"
+#include "members/members.h"
 #include "model/object/owner.h"
 
 bool core_is_banned(const struct core *core, uint64_t node)

@@ -1,6 +1,7 @@
 #include "majority.h"
 
 #include "base/minmax.h"
+#include "members/members.h"
 #include "shoal/majority.h"
 #include "store/precedence.h"
 #include "writes/commits.h"

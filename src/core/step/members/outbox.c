@@ -1,7 +1,7 @@
 #include "outbox.h"
 
 #include "base/bytes.h"
-#include "core_internal.h"
+#include "members/members.h"
 
 void datagram_outbox_fini(struct datagram_outbox *outbox)
 {

@@ -3,10 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core_internal.h"
+#include "members/members.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
 #include "writes/commits.h"
+
+/* After a restart, how long previously known members have to respond before their slots are
+ * reassigned. */
+#define START_HOLD_MS 10000
 
 /* Number of peers that are queried for a missing version. */
 #define QUERIED_MAX 8

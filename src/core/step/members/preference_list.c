@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "core_internal.h"
+#include "members/members.h"
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
 #include "writes/commits.h"

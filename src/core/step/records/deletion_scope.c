@@ -3,6 +3,7 @@
 
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "records/records.h"
 
 static const uint8_t *namespace_uid_of(const struct core *core, const char *object_key,
                                        const char *creator_key)

@@ -3,10 +3,10 @@
 #include "base/bytes.h"
 #include "controllers/csi.h"
 #include "controllers/pvc_protection.h"
-#include "core_internal.h"
 #include "model/object/namespace.h"
 #include "model/object/statefulset_retention.h"
 #include "model/pod/mirror.h"
+#include "records/records.h"
 
 /* Returns true for a Namespace that outlives its contents. */
 static bool is_terminating_namespace(const struct store_object *current,

@@ -4,8 +4,10 @@
 
 #include "base/bytes.h"
 #include "controllers/pod_objects.h"
+#include "members/members.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
+#include "records/records.h"
 #include "shoal/pod_objects.h"
 #include "store/pod_phase.h"
 

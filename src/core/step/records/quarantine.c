@@ -11,9 +11,9 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory_auto.h"
-#include "core_internal.h"
 #include "model/object/owner.h"
 #include "model/object/quarantine.h"
+#include "records/records.h"
 
 /* Minimum lifetime of a quarantine record. Even after its version is gone, it counts toward
  * blocking the namespace. */

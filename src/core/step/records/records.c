@@ -2,10 +2,12 @@
 #include <string.h>
 
 #include "controllers/changes.h"
-#include "core_internal.h"
+#include "members/members.h"
 #include "model/kind.h"
 #include "model/object/status_register.h"
+#include "problems.h"
 #include "records/pod_objects.h"
+#include "records/records.h"
 #include "shoal/durability.h"
 
 /* ---- This node's status */

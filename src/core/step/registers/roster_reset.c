@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "members/majority.h"
+#include "members/members.h"
 #include "shoal/majority.h"
 
 /* Longer lists of names do not fit in a node's problem. */

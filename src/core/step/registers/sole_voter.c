@@ -3,6 +3,7 @@
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "members/majority.h"
+#include "members/members.h"
 
 /* The record has the state in one byte, then the peer and both clocks. */
 #define SOLE_VOTER_KEY   EFFECT_META_PREFIX "sole-voter"

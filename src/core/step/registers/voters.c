@@ -2,7 +2,9 @@
 
 #include "base/hash.h"
 #include "base/memory_auto.h"
+#include "members/members.h"
 #include "placement/health.h"
+#include "replication/replication.h"
 #include "shoal/majority.h"
 
 /* A voter is replaced after being down for this long, which outlasts a reboot. */

@@ -8,7 +8,9 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "core_internal.h"
+#include "problems.h"
+#include "records/records.h"
+#include "replication/replication.h"
 #include "shoal/set_aside.h"
 
 /* A copy is abandoned if its next page takes longer than this. */

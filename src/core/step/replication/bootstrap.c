@@ -9,7 +9,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "core_internal.h"
+#include "problems.h"
+#include "replication/replication.h"
 #include "shoal/durability.h"
 
 /* How long a join may take before it is reported as a problem. */

@@ -1,6 +1,7 @@
 /* Sends queued updates to random members in dedicated packets, with hints about records they may
  * lack (proto/gossip.md 8.3, proto/state.md 6.9). */
-#include "core_internal.h"
+#include "members/members.h"
+#include "replication/replication.h"
 
 static void put_hints(struct core *core, struct buf *packet, size_t members_count)
 {

@@ -4,7 +4,8 @@
 #include <stdlib.h>
 
 #include "base/backoff.h"
-#include "core_internal.h"
+#include "members/members.h"
+#include "replication/replication.h"
 
 /* Maximum round-trip time of a usable sample. The error is up to half of this. */
 #define ROUND_TRIP_MAX_MS 400

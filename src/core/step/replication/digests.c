@@ -4,7 +4,13 @@
 
 #include "base/bisect.h"
 #include "base/memory.h"
-#include "core_internal.h"
+#include "replication/replication.h"
+
+/* When a peer's digest last matched this node's, and when it last differed; 0 if never. */
+struct digest_seen {
+    uint64_t node;
+    boot_ms_t equal_boot_ms, differs_boot_ms;
+};
 
 /* Returns the index of the first entry that is not below `node`. */
 static size_t place_of(const struct core *core, uint64_t node)

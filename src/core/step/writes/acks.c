@@ -10,9 +10,9 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "commits.h"
-#include "core_internal.h"
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
+#include "writes/writes.h"
 
 /* Maximum waiting writes. Further ones are rejected before anything is written. */
 #define ACKS_MAX 1024

@@ -4,6 +4,8 @@
 
 #include "base/memory.h"
 #include "commits.h"
+#include "members/members.h"
+#include "writes/writes.h"
 
 #define ANNOUNCEMENTS_MAX       1024
 #define ANNOUNCEMENTS_BYTES_MAX ((size_t)16 << 20)

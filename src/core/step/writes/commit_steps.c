@@ -6,8 +6,10 @@
 #include "base/error.h"
 #include "base/minmax.h"
 #include "commits.h"
+#include "records/records.h"
 #include "shoal/majority.h"
 #include "store/precedence.h"
+#include "writes/writes.h"
 
 static void fetch_from_coordinator(struct core *core, struct commit *commit)
 {

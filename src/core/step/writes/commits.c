@@ -12,7 +12,9 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
+#include "members/members.h"
 #include "shoal/durability.h"
+#include "writes/writes.h"
 
 /* Limits of the waiting writes. Further ones are rejected before anything is written. */
 #define COMMITS_MAX    1024

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "commits.h"
+#include "records/records.h"
 
 /* ---- The preference list */
 

@@ -5,9 +5,10 @@
 
 #include "base/memory.h"
 #include "commits.h"
-#include "core_internal.h"
+#include "members/members.h"
 #include "model/kind.h"
 #include "store/revision.h"
+#include "writes/writes.h"
 
 /* How long a write is deferred. Gossip reaches all members within 150 ms (proto/gossip.md). */
 #define DEFERRED_MS  200

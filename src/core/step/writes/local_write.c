@@ -5,13 +5,16 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "commits.h"
-#include "core_internal.h"
+#include "controllers.h"
+#include "members/members.h"
 #include "model/kind.h"
 #include "model/object/generation.h"
 #include "model/object/owner.h"
 #include "records/deletion_scope.h"
 #include "records/features.h"
 #include "records/pod_objects.h"
+#include "records/records.h"
+#include "writes/writes.h"
 
 static const enum store_verb store_verbs[] = {
     [CORE_CREATE] = STORE_CREATE,

@@ -5,8 +5,8 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "core_internal.h"
 #include "shoal/evictions.h"
+#include "writes/writes.h"
 
 /* Further deletions do not wait. */
 #define POD_DELETIONS_MAX 1024

@@ -1,6 +1,7 @@
 /* Reads what only the controllers know about the pods of workloads. */
+#include "controllers.h"
 #include "controllers/pod_objects.h"
-#include "core_internal.h"
+#include "records/records.h"
 #include "shoal/pod_objects.h"
 
 bool core_pod_mirror(struct core *core, const struct wire_assignment *assignment,

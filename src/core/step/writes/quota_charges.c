@@ -6,6 +6,7 @@
 #include "shoal/coordinator.h"
 #include "shoal/quotas.h"
 #include "store/count.h"
+#include "writes/writes.h"
 
 bool core_has_quota(const struct core *core, const char *namespace_name)
 {

@@ -1,7 +1,10 @@
 /* Dispatches the requests of clients. */
 #include "base/assert.h"
-#include "core_internal.h"
+#include "cluster/cluster.h"
+#include "keys/keys.h"
+#include "registers/registers.h"
 #include "writes/commits.h"
+#include "writes/writes.h"
 
 static bool is_about_keys(enum core_verb verb)
 {

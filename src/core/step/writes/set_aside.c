@@ -1,6 +1,7 @@
 /* Restores or discards the objects that were set aside (replication/archive.c). */
-#include "core_internal.h"
+#include "records/records.h"
 #include "store/archive.h"
+#include "writes/writes.h"
 
 static void discard(struct core *core, const char *key)
 {

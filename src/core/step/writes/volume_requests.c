@@ -1,6 +1,7 @@
 /* Connects CORE_VOLUME requests to the controller that changes bindings. */
+#include "controllers.h"
 #include "controllers/volume_moves.h"
-#include "core_internal.h"
+#include "writes/writes.h"
 
 void volume_requests_take(struct core *core, const struct core_request *request)
 {

@@ -1,6 +1,7 @@
 /* Tests that a DaemonSet runs a pod on each eligible node and limits disruption during updates. */
 #include <stdlib.h>
 
+#include "candidates/candidates.h"
 #include "control_internal.h"
 #include "world.h"
 

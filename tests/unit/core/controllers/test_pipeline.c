@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
 #include "peers.h"
+#include "state/members.h"
 #include "store/loops.h"
 
 #define KEY    "pipelineruns.shoal.dev/default/r"

@@ -5,7 +5,9 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "control_internal.h"
+#include "scheduling/scheduling.h"
+#include "state/workloads.h"
+#include "workload/workload.h"
 #include "world.h"
 
 static struct world world;

@@ -5,8 +5,13 @@
 
 #include "base/bytes.h"
 #include "base/memory_auto.h"
+#include "claims/constraints.h"
 #include "controllers/volume_moves.h"
+#include "lifecycle/lifecycle.h"
 #include "model/validation/canonical.h"
+#include "state/pods.h"
+#include "state/workloads.h"
+#include "templates/templates.h"
 #include "volumes/binding_changes.h"
 #include "volumes/move_check.h"
 #include "world.h"

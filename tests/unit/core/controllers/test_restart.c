@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control_internal.h"
+#include "state/pods.h"
+#include "state/slot_history.h"
+#include "state/workloads.h"
 #include "world.h"
 
 #define SURGE_1 "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "scheduling/scheduling.h"
+#include "state/workloads.h"
 
 #define NOW_WALL_MS 1000000
 

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "control_internal.h"
 #include "model/load.h"
 #include "model/object/owner.h"
+#include "state/workloads.h"
 #include "store/loops.h"
 
 #define WALL_0   UINT64_C(1748736000000)

@@ -1,0 +1,40 @@
+/* What pods/ offers to the other parts. */
+#ifndef SHOAL_CONTROLLERS_PODS_PODS_H
+#define SHOAL_CONTROLLERS_PODS_PODS_H
+
+#include "control_internal.h"
+
+/* ---- failed.c: failed pods that give up their slots */
+/* Removes failed local pods. The last one of each slot stays visible for a while. */
+void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- ranks.c: the local pods of a gang */
+/* Stops the ranks of attempts that are over. Returns true if that made `view` outdated. */
+bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
+                      const struct workload_view *view);
+/* Has a pod that could start now join its gang's next attempt. Returns true once all ranks have, or
+ * if the workload has no attempts. */
+bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
+                       struct control_pod *pod);
+
+/* ---- readiness.c */
+/* Sets the assignment's readiness from that of the pod's containers and readiness gates. */
+void readiness_apply(const struct reconcile_context *ctx, struct control_pod *pod,
+                     struct wire_assignment *assignment);
+/* Reports a changed key, which may hold the conditions of a local pod's readiness gates. */
+void readiness_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
+/* Publishes the readiness of the local pods whose gates have changed. */
+void readiness_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- start.c */
+void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
+               struct control_pod *pod);
+/* Publishes a local pod's assignment as that of slot 0 and the current version of `workload`, a
+ * standalone Pod. The containers keep running. */
+void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
+                struct control_workload *workload);
+/* Copies the runtime's status report into the assignment. */
+void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
+                      struct wire_assignment *assignment, const struct wire_assignment *status);
+
+#endif

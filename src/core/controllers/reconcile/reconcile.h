@@ -1,0 +1,32 @@
+/* What reconcile/ offers to the other parts. */
+#ifndef SHOAL_CONTROLLERS_RECONCILE_RECONCILE_H
+#define SHOAL_CONTROLLERS_RECONCILE_RECONCILE_H
+
+#include "control_internal.h"
+
+/* ---- evictions.c */
+void evictions_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct slot_assignments *slots, const struct slot_action *actions);
+
+/* ---- changes.c */
+/* These enclose a reconciliation. The changes that it causes are delivered by the second. */
+void changes_hold(const struct reconcile_context *ctx);
+void changes_release(const struct reconcile_context *ctx);
+void changes_clear(struct control *control);
+
+/* ---- tasks.c */
+/* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
+void tasks_run(const struct reconcile_context *ctx);
+
+/* ---- reconcile.c */
+/* Returns true if a recreated Pod must wait until the old pod is gone or its node is dead, so that
+ * the two never run at once. */
+bool workload_awaits_predecessor(const struct reconcile_context *ctx,
+                                 const struct control_workload *workload);
+void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- surplus.c */
+void surplus_stop(const struct reconcile_context *ctx, struct control_workload *workload,
+                  const struct slot_assignments *slots, const struct slot_action *actions);
+
+#endif

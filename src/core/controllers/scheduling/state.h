@@ -1,0 +1,29 @@
+/* The state of scheduling/, which `struct control` embeds. */
+#ifndef SHOAL_CONTROLLERS_SCHEDULING_STATE_H
+#define SHOAL_CONTROLLERS_SCHEDULING_STATE_H
+
+#include "controllers/control.h"
+
+/* The number of recently joined nodes that are tracked for rebalancing (scheduling/rebalance.c). */
+#define NEWCOMERS_MAX 16
+struct newcomer {
+    uint64_t node;
+    boot_ms_t until_boot_ms;
+};
+/* A member's state, which changes with each restart, cordon and uncordon. */
+struct member_state {
+    uint64_t node, generation;
+    bool cordoned;
+};
+struct balance {
+    boot_ms_t due_boot_ms;      /* When this node next checks whether it has too many pods. */
+    uint8_t last_uid[16];       /* The last pod that was examined. */
+    struct member_state *known; /* The known members, sorted by ID. */
+    size_t known_count;
+    bool members_changed; /* Members changed since `known` was built. */
+    bool has_begun;       /* This node's startup period is over. */
+    struct newcomer newcomers[NEWCOMERS_MAX];
+    size_t newcomers_count; /* Number of entries ever added to the ring buffer `newcomers`. */
+};
+
+#endif

@@ -1,0 +1,290 @@
+/* The workloads that this node knows, their indexes, and when each is due. */
+#ifndef SHOAL_CONTROLLERS_STATE_WORKLOADS_H
+#define SHOAL_CONTROLLERS_STATE_WORKLOADS_H
+
+#include "control_internal.h"
+#include "pods/run_once.h"
+#include "templates/profiles.h"
+#include "workload/adopted.h"
+
+/* Delay that batches a workload's assignment changes. Reconciling after each change would be
+ * quadratic. */
+#define ASSIGNMENTS_COALESCE_MS 5
+/* Maximum replicas per workload. `describe` reports a larger count as a problem, but the workload
+ * still runs. */
+#define SLOTS_MAX 10000
+
+/* Per-slot state. Kept at 4 bytes, because there may be 100,000 slots. */
+struct control_slot {
+    uint16_t history; /* The slot's base; see `slot_history`. */
+    bool was_assigned;
+    bool history_persisted : 1; /* The history entry is persisted. */
+    bool given_up : 1;          /* A scale-down removed this slot, and kept a higher one. */
+};
+
+/* A slot's base: the last template that served there, or else the first that it ran. */
+struct slot_history {
+    uint64_t generation;    /* The workload's generation; 0 if unknown. */
+    uint64_t template_hash; /* 0 if the slot has no base. */
+    uint64_t next_hash;     /* The template that is replacing it, which a pause keeps; or 0. */
+    bool has_record;        /* The pod came from a PodAdmission, which this node may lack. */
+    bool has_served;
+    bool keeps_next;        /* The base has failed, so the slot wants `next_hash` as a repair. */
+    uint8_t failures_count; /* How often it has failed since the slot last served; at most 2. */
+};
+
+/* How a rollout divided a Deployment's pods at the last reconciliation. */
+struct proportion {
+    uint32_t replicas, old_count, new_count;
+    uint32_t old_max; /* The old templates' share after a scale-up. */
+    boot_ms_t until_boot_ms;
+};
+
+/* A pod that a slot lacks. */
+struct vacancy {
+    uint64_t template_hash;
+    boot_ms_t since_boot_ms; /* BOOT_MS_NEVER while the pod may not be created yet. */
+    uint64_t previous_node;  /* The live node of the pod that it replaces as planned; or 0. */
+    /* When it got a place after waiting in the queue; BOOT_MS_NEVER while it waits, and 0 if it
+     * never has. */
+    boot_ms_t room_boot_ms;
+    uint32_t ordinal;
+    uint8_t entry;    /* Its entry in the workload's `account`; 0 if it is not in the queue. */
+    bool may_preempt; /* No pod of its shape is ahead of it. */
+    bool is_base;
+    bool is_optional; /* That pod may also stay, so only its node looks for another one. */
+    bool is_proposed_here;
+};
+
+static inline bool vacancy_is_due(const struct vacancy *vacancy)
+{
+    return vacancy->since_boot_ms != BOOT_MS_NEVER && !vacancy->is_optional;
+}
+
+struct control_offer {
+    /* When the slot was offered; BOOT_MS_NEVER if no offer is outstanding. */
+    boot_ms_t offered_boot_ms;
+    uint64_t node; /* Recipient of the last offer; 0 if none. */
+    bool again;    /* The previous offer went to the same node. */
+};
+
+RB_HEAD(control_workload_pods, control_pod);
+
+/* Nodes that died soon after starting a pod of the workload (workload/node_death_backoff.c). */
+struct control_deaths {
+    uint32_t count;
+    uint32_t pause_ms_max;  /* The backoff is shorter for pods with volumes. */
+    uint64_t template_hash; /* The template that `count` applies to. */
+    boot_ms_t noted_boot_ms;
+};
+
+/* See scheduling/respread.c. */
+struct respread {
+    boot_ms_t due_boot_ms; /* The next search for a better node; 0 if none is planned. */
+    /* The offers made since the workload has had this generation and number of local pods. */
+    uint64_t generation;
+    uint32_t pods_count, attempts_count;
+};
+
+/* See workload/kept_slots.h. */
+struct scaling {
+    uint32_t count, kept_count; /* How many slots the workload should have, and has. */
+    uint64_t hlc;               /* The version that `count` comes from. */
+    uint64_t chooser;           /* The node that wrote that version; 0 if it must not choose. */
+    bool needs_choice;          /* The recorded slots are missing or outdated. */
+    bool waits;                 /* No pod may stop or be replaced until they are recorded. */
+    boot_ms_t since_boot_ms;    /* When this node began to wait. */
+};
+
+struct pod_size {
+    bool is_known;
+    uint64_t cpu_milli, memory_bytes, extended_count;
+};
+
+/* A *model* requests devices, and an autoscaler scales it to zero and back on requests. Its pods
+ * yield their devices (proto/placement.md 10.1). */
+struct yielding {
+    bool is_model;
+    bool hands_over;             /* It is a model, or has devices and the strategy Recreate. */
+    bool has_yielded;            /* A local pod has, and the count is not lowered yet. */
+    uint32_t spare_count;        /* The pods whose devices a Job may take. */
+    wall_ms_t requested_wall_ms; /* Since when requests have waited for its first pod; or 0. */
+    bool has_pod;                /* A pod has a node, but may still wait for its victims. */
+    /* Until then, later requests leave this node's victims to it, if `can_run_here` is set. */
+    boot_ms_t precedes_until_boot_ms;
+    bool can_run_here;
+};
+
+struct control_workload {
+    /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */
+    uint32_t attempt_bytes;
+    /* The vacancies at which interrupted offering and healing passes resume. */
+    uint16_t next_offered, next_healed;
+    uint8_t uid[16]; /* Each key precedes its tree's links, so that they share a cache line. */
+    RB_ENTRY(control_workload) by_uid;
+    char *key;
+    RB_ENTRY(control_workload) by_key;
+    RB_ENTRY(control_workload) by_due;
+    RB_ENTRY(control_workload) unfinished_by_key;
+    RB_ENTRY(control_workload) placed_by_uid;
+    bool is_placed;                      /* See `placed_from`. */
+    bool is_finished;                    /* See `workload_set_finished`. */
+    const struct controller *controller; /* The controller for the workload's kind. */
+    bool has_leased_name; /* A StatefulSet, or a Pod that belongs or belonged to one. */
+    bool leased; /* New pods need a lease on their names. False if a volume pins them to a node. */
+    struct control_workload_pods pods; /* Local pods, by UID. */
+    uint64_t hlc, writer;      /* The version that `spec` was decoded from; 0 if not decoded yet. */
+    wall_ms_t written_wall_ms; /* When the decoded version was written. */
+    uint64_t generation;
+    bool deleted; /* The object no longer exists, so local pods are stopped. */
+    bool spec_valid;
+    bool frozen;        /* Quarantined: existing pods keep running and no new pod starts. */
+    bool rescaled;      /* An autoscaler's decision for this workload has changed. */
+    uint64_t warm_node; /* First in the preference list of slot 0; see `model_decided_node`. */
+    /* Each slot has one pod of the current template, so nothing is reconciled until assignments
+     * change. */
+    bool settled;
+    /* At the last reconciliation, all pods ran the current template and were available. */
+    bool complete;
+    uint64_t template_hash;
+    struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
+    uint64_t occupancy;        /* `workload_view.occupancy` at the last reconciliation. */
+    bool preempts;             /* May preempt pods of lower priority. */
+    int32_t priority;          /* Of the current template. */
+    bool has_rules;            /* The spec or a pod has required inter-pod rules. */
+    TAILQ_ENTRY(control_workload) with_rules;
+    struct profiles profiles;
+    /* NULL if invalid or evicted from the cache (see `workload_release_spec`). */
+    struct model_workload *spec;
+    TAILQ_ENTRY(control_workload) idle; /* Links `control.idle` while `is_idle` is set. */
+    bool is_idle;
+    struct control_run *run; /* NULL except for run-to-completion workloads. */
+    struct control_slot *slots;
+    uint32_t slots_count; /* Includes the slots that were given up; see `workload_has_slot`. */
+    struct scaling scaling;
+    /* For a per-node workload, the number of nodes at the last reconciliation. */
+    uint32_t nodes_count;
+    uint32_t slots_allocated_count; /* Allocated slots; never shrinks. */
+    struct vacancy *vacancies;      /* As of the last reconciliation, by ordinal. */
+    uint32_t vacancies_count;
+    bool was_edited;            /* This agent has seen it with another template. */
+    bool is_rolling;            /* A slot has had an old base since `stable` was set. */
+    bool was_empty;             /* It had no replicas at the last reconciliation. */
+    struct slot_history stable; /* The last template whose rollout finished; zeroed if unknown. */
+    struct slot_history *histories;
+    uint32_t histories_count, histories_capacity;
+    struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
+    boot_ms_t due_boot_ms;
+    /* If a client wrote the workload through this node, it offers the slots until this time.
+     * Otherwise 0. */
+    boot_ms_t submitted_until_boot_ms;
+    /* When `may_heal` became true. Successor delays count from this time. */
+    boot_ms_t heal_since_boot_ms;
+    struct pod_size settled_size;          /* Of the last template that filled all slots. */
+    struct place_account *account;         /* NULL unless it runs pods or has some in the queue. */
+    LIST_ENTRY(control_workload) awaiting; /* Links `control.awaiting` while `is_awaiting`. */
+    boot_ms_t base_lost_boot_ms; /* When the latest vacancy of a working old pod opened, or 0. */
+    struct proportion proportion;
+    struct old_template *old_templates; /* A list; see templates/retention.h. */
+    boot_ms_t stable_save_boot_ms;      /* When this node writes the record of `stable`, or 0. */
+    struct control_deaths deaths;
+    struct respread respread;
+    struct yielding yielding;
+    bool has_devices;
+    bool resumes;           /* It is a Job that counts no failure for a preempted pod. */
+    uint32_t toleration_s;  /* How long pods wait for an unreachable node (pods/unreachable.h). */
+    struct once_state once; /* Only for run-once workloads. */
+    /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
+    char *cron_lease;
+    bool is_gang;
+    bool has_own_data; /* Each slot has volumes, which a new template may convert when it starts. */
+    bool runs_parallel;       /* The Job's pods share `cron_lease`. */
+    bool is_mirror;           /* The object is a Pod that mirrors a pod of another workload. */
+    enum model_pod_hold hold; /* What a Pod waits for before it may be scheduled. */
+    bool terminating;         /* As in `spec`, which may have left the cache. */
+    bool orphans;   /* The workload is being deleted, and its pods become standalone Pods. */
+    bool has_ended; /* The Pod has a final phase, and never runs again. */
+    /* It is reconciled when this node frees resources, for example for a deferred resize. */
+    bool awaits_capacity, is_awaiting;
+    bool has_rivals;  /* An event may have let it into the queue, together with other workloads. */
+    bool adopts_none; /* It had no adopted objects when they were last counted. */
+    struct pending_pod *pending;          /* NULL unless the object is a mirror without a node. */
+    struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
+    uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
+    bool has_parent;
+    uint8_t parent_uid[16]; /* The workload that adopted this one, or that runs a mirror's pod. */
+    struct adoptee adoptee; /* Valid if `spec_valid` is set. */
+};
+
+static inline bool workload_has_slot(const struct control_workload *workload, uint64_t ordinal)
+{
+    return ordinal < workload->slots_count && !workload->slots[ordinal].given_up;
+}
+
+/* Returns true if the workload's fields were decoded from this version of its object. */
+static inline bool workload_has_loaded(const struct control_workload *workload,
+                                       const struct store_object *object)
+{
+    return workload->spec_valid && object->version.hlc == workload->hlc &&
+           object->version.node == workload->writer;
+}
+
+struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16]);
+/* Returns the cost of parsing or writing a JSON document; see RUN_BYTES_MAX. That is its size,
+ * unless it consists of very short values, each of which needs an allocation. */
+size_t parse_cost_bytes(struct bytes body);
+/* Returns true, and reschedules the workload, if its slots have exceeded the work budget.
+ * `run_bytes_before` is `control.run_bytes` at the start of the pass. */
+bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,
+                         size_t run_bytes_before);
+/* Returns a node that runs a pod of the workload or has not yet removed one; 0 if there is none. */
+uint64_t workload_holder(const struct control_view *view, const struct control_workload *workload);
+/* Like `workload_holder`, but for deleted workloads that had the same name. */
+uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,
+                                     const struct control_workload *workload);
+/* Schedules a reconciliation no later than `boot_ms`. */
+void workload_schedule(struct control *control, struct control_workload *workload,
+                       boot_ms_t boot_ms);
+/* Returns true if the time has come. Otherwise schedules a reconciliation for it. */
+bool workload_has_reached(const struct reconcile_context *ctx, struct control_workload *workload,
+                          boot_ms_t boot_ms);
+/* Cancels the scheduled reconciliation. */
+void workload_unschedule(struct control *control, struct control_workload *workload);
+struct control_workload *workloads_next_due(const struct control *control);
+/* Iterate over all workloads in key order. */
+struct control_workload *workloads_first(const struct control *control);
+/* Returns the first workload whose key is not less than `key`. */
+struct control_workload *workloads_from(const struct control *control, const char *key);
+struct control_workload *workloads_after(const struct control_workload *workload);
+/* A finished Job, or the mirror of a finished pod, depends on neither capacity nor other workloads.
+ * These accumulate, so only `workload_find` and the three functions above return them. */
+void workload_set_finished(struct control *control, struct control_workload *workload,
+                           bool is_finished);
+/* Iterate over the other workloads in key order. */
+struct control_workload *unfinished_from(const struct control *control, const char *key);
+struct control_workload *unfinished_after(const struct control_workload *workload);
+/* Iterate over those of them that may have pods, in UID order. That leaves out a queue of Jobs. */
+struct control_workload *placed_from(const struct control *control, const uint8_t uid[static 16]);
+struct control_workload *placed_after(const struct control_workload *workload);
+/* Returns the total slots of the workloads that depend on membership. O(workloads). */
+uint64_t workloads_unsettled_slots(const struct control *control);
+/* Schedules the workloads that depend on membership: unsettled ones and those with inter-pod
+ * rules. */
+void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms);
+void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Has `queue_run` look for the workloads whose turn has come. */
+void queue_schedule(struct control *control, boot_ms_t now_boot_ms);
+/* Applies `awaits_capacity`, and schedules the workloads that have it. */
+void workload_note_awaiting(struct control *control, struct control_workload *workload);
+void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
+/* Returns true if an assignment in `state` no longer occupies its slot. */
+bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state);
+void offers_forget(struct control_workload *workload);
+void workload_insert(struct control *control, struct control_workload *workload);
+void workload_remove(struct control *control, struct control_workload *workload);
+/* Reports that an autoscaler's decision for the workload with this key has changed. */
+void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
+bool workload_has_pods(const struct control_workload *workload);
+struct wire_slot workload_slot(const struct control_workload *workload, uint32_t ordinal);
+
+#endif

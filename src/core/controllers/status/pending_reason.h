@@ -1,0 +1,23 @@
+/* Explains why a node has no pod for a slot. */
+#ifndef SHOAL_CONTROLLERS_STATUS_PENDING_REASON_H
+#define SHOAL_CONTROLLERS_STATUS_PENDING_REASON_H
+
+#include "candidates/affinity.h"
+#include "control_internal.h"
+
+/* Writes why `node` has no Ready pod of a per-node workload. `pod_info` describes the node's pod,
+ * if it has one. Returns `text`. */
+const char *why_node(const struct control *control, const struct control_view *view,
+                     const struct control_workload *workload, const struct pod_info *pod_info,
+                     uint64_t node, char *text, size_t text_bytes_max);
+/* Writes why the node has no pod for the slot. Returns false if the node would accept one. */
+bool why_not(const struct control *control, const struct control_view *view,
+             const struct control_workload *workload, const struct model_workload *spec,
+             const struct affinity *affinity, const struct wire_slot *slot,
+             const struct control_member *member, char ret_reason[static PLACE_REASON_BYTES]);
+/* Returns why the node declined the slot at the current generation; empty if there is no valid
+ * decline. */
+struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
+                          const struct wire_slot *slot, uint64_t node);
+
+#endif

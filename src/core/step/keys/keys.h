@@ -1,0 +1,25 @@
+/* What keys/ offers to the other parts. */
+#ifndef SHOAL_STEP_KEYS_KEYS_H
+#define SHOAL_STEP_KEYS_KEYS_H
+
+#include "core_internal.h"
+
+/* ---- distribution.c */
+int keys_restore(struct core *core, struct bytes payload, struct error *error);
+void keys_persisted(struct core *core);
+/* Merges a peer's key ring. Returns false if this node rejects the ring. */
+bool keys_take(struct core *core, uint64_t node, const struct wire_key_ring *theirs);
+bool keys_requested(struct core *core, uint64_t node, const struct address *address);
+/* Records that a packet from `node` was sealed with this key. */
+void keys_note_peer_key(struct core *core, uint64_t node, uint8_t key_id);
+void keys_members_changed(struct core *core);
+void keys_tick(struct core *core);
+boot_ms_t keys_deadline(const struct core *core);
+/* Persists the changed ring and sends it to peers. */
+void keys_ring_changed(struct core *core);
+
+/* ---- rotation.c */
+/* Handles CORE_KEY_INSTALL, CORE_KEY_USE and CORE_KEY_REMOVE. */
+int keys_change(struct core *core, const struct core_request *request, struct error *error);
+
+#endif

@@ -1,0 +1,54 @@
+/* What members/ offers to the other parts. */
+#ifndef SHOAL_STEP_MEMBERS_MEMBERS_H
+#define SHOAL_STEP_MEMBERS_MEMBERS_H
+
+#include "core_internal.h"
+
+/* ---- peers.c */
+struct address swim_address_of(const struct wire_address *address);
+/* Gets the member's address. Returns false if the member is unknown. */
+bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
+/* Returns true if another member has the name and address of `down` and has been alive for
+ * `alive_ms`. In that case `down` was replaced and will not return. O(members). */
+bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
+/* Returns true once this node has stopped waiting for the members it knew before its restart. */
+bool swim_start_hold_over(const struct core *core);
+bool swim_may_heal(const struct core *core);
+/* Returns when this node stops waiting for the members it knew before its restart; BOOT_MS_NEVER if
+ * it is not waiting. */
+boot_ms_t swim_hold_deadline(const struct core *core);
+/* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
+ * unknown one. */
+void send_to_node(struct core *core, uint64_t node, struct bytes payload);
+/* `record` may be NULL, which yields false. */
+bool leaving_is_announced(const struct wire_member *record);
+bool is_leaving_taint(const struct wire_taint *taint);
+/* Requests the records under `key_hash` from a few peers, including `first` unless it is 0. */
+void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first);
+/* Returns true if writes belong in `core.batch_queue`. */
+bool relay_is_enabled(const struct core *core);
+static inline bool is_live_status(enum member_status status)
+{
+    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
+}
+const char *own_status_key(const struct core *core, char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+/* ---- candidates.c */
+void swim_refresh_candidates(struct core *core);
+/* Refreshes only the candidate whose status changed. */
+void swim_refresh_candidate(struct core *core, uint64_t node);
+/* Asserts that the refreshed candidates match the member table and the store. */
+void swim_validate_candidates(const struct core *core);
+
+/* ---- exclusions.c */
+/* Parses a key that consists of `prefix` and a node ID in 16 hex digits. Returns 0 for others. */
+uint64_t node_of_key(const char *key, const char *prefix);
+/* Returns true if the node has a removal object. */
+bool removals_lists(const struct core *core, uint64_t node);
+/* Makes the UID that marks a ban as the notice to one run of an outdated agent. */
+void notice_uid(uint64_t generation, uint32_t salt, uint8_t ret_uid[static 16]);
+bool ban_is_notice(const struct store_object *ban);
+/* Rebuilds the ban list after a ban object has changed, and makes `bans_settle` due. */
+void bans_load(struct core *core);
+
+#endif
