@@ -8,7 +8,7 @@
 #define PEERS 3
 
 static struct cluster c;
-static const struct model_budget budget = {.selects = true};
+static const struct model_budget budget;
 
 static void setup(void)
 {
