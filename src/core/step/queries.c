@@ -128,20 +128,6 @@ bool core_each_takeover(struct core *core, struct core_slot_cursor *cursor,
     return is_done;
 }
 
-struct stale_visit {
-    const struct store *store;
-    core_assignment_visit visit;
-    void *context;
-};
-
-static bool visit_stale(void *context, const struct store_assignment_brief *brief)
-{
-    const struct stale_visit *stale = context;
-    const struct wire_assignment *assignment =
-        store_assignment(stale->store, brief->node, brief->pod_uid);
-    return assignment == NULL || stale->visit(stale->context, assignment);
-}
-
 const char *core_why_pending(struct core *core, const uint8_t workload_uid[static 16],
                              uint32_t ordinal, char *text, size_t text_bytes_max)
 {
