@@ -14,7 +14,7 @@
 #include "backup/backups.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "builds/builds.h"
 #include "certificates/acme_calls.h"
 #include "cluster/cluster.h"

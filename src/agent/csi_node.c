@@ -4,10 +4,10 @@
 
 #include "agent_internal.h"
 #include "base/bytes.h"
-#include "base/json_ensure.h"
+#include "base/json_text.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster/labels.h"
 #include "csi/csi.h"
 #include "model/encoding/json_field.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
 #include "os/space.h"

@@ -5,7 +5,7 @@
 #include <sys/utsname.h>
 
 #include "base/architecture.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cli/run.h"
 #include "cmd_internal.h"
 #include "device/device.h"

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "firewalls.h"
 #include "network/podnet.h"
 #include "os/file.h"

@@ -6,7 +6,7 @@
 #include "agent_internal.h"
 #include "backup_internal.h"
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "jobs.h"
 #include "model/validation/canonical.h"
 #include "runtime/active_pods.h"

@@ -9,7 +9,7 @@
 #include "api/vault.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster/labels.h"
 #include "images/loaded_images.h"
 #include "jobs.h"

@@ -8,7 +8,7 @@
 
 #include "agent_internal.h"
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "image/digest.h"
 #include "images/peer_source.h"
 #include "model/encoding/json_field.h"

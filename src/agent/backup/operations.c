@@ -4,7 +4,7 @@
 
 #include "agent_internal.h"
 #include "backup_internal.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "export.h"
 #include "jobs.h"
 #include "model/encoding/json_slice.h"

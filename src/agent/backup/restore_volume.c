@@ -1,7 +1,7 @@
 /* Restores a snapshot as the volume of a PVC that waits to adopt one. The volume appears only when
  * it is complete, and the client then binds it (api/volumes/adopt.c). */
 #include "agent_internal.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

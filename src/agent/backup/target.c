@@ -13,7 +13,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"

@@ -6,7 +6,7 @@
 
 #include "agent_internal.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "confirm.h"
 #include "export.h"
 #include "images.h"

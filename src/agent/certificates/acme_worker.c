@@ -4,7 +4,7 @@
 #include <sys/time.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "http/client.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"

@@ -9,7 +9,7 @@
 #include "base/base64.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dns/update.h"
 #include "http/client.h"
 #include "model/kube/shoal.h"

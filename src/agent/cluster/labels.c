@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"

@@ -12,7 +12,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "image/digest.h"
 #include "image/namespace.h"
 #include "images_internal.h"

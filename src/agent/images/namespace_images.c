@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "image/sharing.h"
 #include "image_scope.h"
 #include "model/pod/build_pod.h"

@@ -10,7 +10,6 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/memory_auto.h"
 #include "base/minmax.h"
 #include "base/share.h"
 #include "base/utf8.h"

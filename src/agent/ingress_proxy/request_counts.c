@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/tree.h"
 #include "effect/canary_errors.h"
 #include "ingress/feed.h"

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dns/resolve.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"

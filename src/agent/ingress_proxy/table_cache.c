@@ -8,7 +8,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
 #include "ptr_records.h"

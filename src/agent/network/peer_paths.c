@@ -7,7 +7,7 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "network_internal.h"
 #include "network_watch.h"
 #include "os/file.h"

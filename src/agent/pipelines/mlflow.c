@@ -5,7 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/base64.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/share.h"
 #include "http/client.h"
 #include "jobs.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/percent.h"
 #include "base/utf8.h"
 #include "http/client.h"

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "device/gpu_labels.h"
 #include "device/plugins.h"
 #include "device/shares.h"

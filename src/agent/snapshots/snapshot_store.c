@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/object/volume.h"
 #include "os/file.h"
 #include "repository/repository.h"

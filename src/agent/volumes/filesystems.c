@@ -6,7 +6,6 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
-#include "base/memory_auto.h"
 #include "capture.h"
 #include "conversions.h"
 #include "jobs.h"

@@ -5,7 +5,7 @@
 #include "api/host/keys.h"
 #include "api/vault.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup.h"
 #include "request/pending.h"

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "custom/conversion.h"
 #include "kinds/kinds.h"
 #include "policies.h"

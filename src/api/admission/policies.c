@@ -6,7 +6,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "custom/custom.h"
 #include "model/admission/policy.h"
 #include "model/encoding/json_field.h"

@@ -4,7 +4,7 @@
 
 #include "api/host/node.h"
 #include "api/ingress.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "lookup/lookup.h"
 #include "model/decode/gateway.h"
 #include "model/decode/workload.h"

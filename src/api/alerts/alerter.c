@@ -6,7 +6,7 @@
 #include "api/vault.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "kinds/implicit.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "changes/changes.h"
 #include "events/events.h"
 #include "leases/leases.h"

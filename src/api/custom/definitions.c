@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "changes/changes.h"
 #include "local_groups.h"
 #include "model/encoding/json_slice.h"

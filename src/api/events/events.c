@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "event_ring.h"
 #include "events_internal.h"
 #include "history/history.h"

@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "events_internal.h"
 #include "http1/response.h"
 #include "model/encoding/json_field.h"

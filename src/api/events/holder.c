@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "events_internal.h"
 #include "history/history.h"
 #include "shoal/leases.h"

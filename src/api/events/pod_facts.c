@@ -7,7 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/kept_files.h"
+#include "base/status/kept_files.h"
 #include "base/pod_rules.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"

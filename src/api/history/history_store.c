@@ -2,7 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 #define HISTORY_MAGIC "shoal history 1\n"
 /* What the allocator adds to the three blocks of an entry, or the two of a partition. */

@@ -8,7 +8,7 @@
 #include "base/integer.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "history.h"
 #include "lookup/lookup.h"

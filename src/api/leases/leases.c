@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "request/pending.h"

@@ -7,7 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "events/events.h"
 #include "leases/leases.h"
 #include "model/validation/canonical.h"

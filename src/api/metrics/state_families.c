@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/huge_pages.h"

@@ -8,7 +8,7 @@
 
 #include "api/host/metrics.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"

@@ -1,7 +1,6 @@
 /* Publishes the schemas of custom resources as kube-apiserver does. */
 #include <string.h>
 
-#include "base/json_ensure.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"

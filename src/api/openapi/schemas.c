@@ -1,7 +1,7 @@
 /* Describes the built-in kinds in OpenAPI. */
 #include <string.h>
 
-#include "base/json_ensure.h"
+#include "base/json_text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/schema/explain.h"

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_ensure.h"
+#include "base/json_text.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/sizes.h"
 #include "pod_status.h"

@@ -9,7 +9,6 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/json_ensure.h"
 #include "base/json_text.h"
 #include "changes/changes.h"
 #include "lookup/lookup.h"

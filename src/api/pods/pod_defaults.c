@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_ensure.h"
+#include "base/json_text.h"
 #include "base/json_foreach.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"

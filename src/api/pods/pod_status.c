@@ -4,10 +4,9 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/json_ensure.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/status/container_id.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"

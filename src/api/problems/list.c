@@ -3,7 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "base/json_ensure.h"
+#include "base/json_text.h"
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "request/media_types.h"

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 bool upgrade_next_offer(const char **offers, struct bytes *ret_protocol)
 {

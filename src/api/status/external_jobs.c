@@ -2,7 +2,7 @@
  * rely on them, for example on a finished Job staying finished. */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/object/job.h"
 #include "model/units/timestamp.h"

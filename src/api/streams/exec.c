@@ -7,7 +7,7 @@
 #include "api/host/images.h"
 #include "auth/authorize.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "channels.h"
 #include "model/encoding/json_field.h"
 #include "streams.h"

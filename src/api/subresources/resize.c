@@ -1,6 +1,6 @@
 /* The subresource pods/resize, which changes the CPU and memory of a Pod's containers. The pod's
  * node does the rest (docs/adr/0239). As in Kubernetes, other changes in the body are dropped. */
-#include "base/json_ensure.h"
+#include "base/json_text.h"
 #include "base/json_foreach.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 /* A container, and one of its mounts that can write to the PVC. */
 struct instance {

@@ -5,7 +5,7 @@
 
 #include "arguments.h"
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume_attachment.h"

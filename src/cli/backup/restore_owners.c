@@ -4,7 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/catalog.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "catalog.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"

@@ -5,7 +5,6 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/memory_auto.h"
 #include "client/resource.h"
 #include "model/admission/grants.h"
 #include "model/encoding/json_field.h"

@@ -4,7 +4,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/resource.h"
 #include "describe.h"
 #include "model/decode/ingress.h"

@@ -5,7 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/base64.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "os/file.h"
 
 /* Adds "NAME=VALUE". For a bare NAME, uses `preset`, or adds nothing if that is NULL. */

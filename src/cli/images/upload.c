@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "model/encoding/json_field.h"
 #include "model/object/upload_part.h"

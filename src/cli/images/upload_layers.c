@@ -11,7 +11,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "compose/project.h"
 #include "os/file.h"

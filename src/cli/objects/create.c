@@ -1,7 +1,7 @@
 /* shoal create and expose: create objects from command-line options instead of a manifest. */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/resource.h"
 #include "create_data.h"
 #include "model/encoding/json_field.h"

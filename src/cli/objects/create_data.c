@@ -5,7 +5,7 @@
 #include "base/base64.h"
 #include "base/buf.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "os/file.h"
 
 #define FILE_BYTES_MAX                                                                             \

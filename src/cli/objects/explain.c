@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/resource.h"
 #include "explain_custom.h"
 #include "model/kind.h"

@@ -1,7 +1,7 @@
 /* shoal scale, patch, label, annotate and set image: commands that patch objects. */
 #include <string.h>
 
-#include "base/json_ensure.h"
+#include "base/json_text.h"
 #include "base/json_foreach.h"
 #include "cli_internal.h"
 #include "client/patch.h"

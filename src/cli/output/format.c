@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 #define JSONPATH "jsonpath="
 #define COLUMNS  "custom-columns="

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 #define CONTEXT_LINES 3
 #define CELLS_MAX     ((size_t)4 << 20) /* Limits the LCS table to 16 MiB. */

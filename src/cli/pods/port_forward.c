@@ -8,7 +8,7 @@
 #include <sys/random.h>
 
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "http1/response.h"

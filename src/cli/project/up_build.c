@@ -6,7 +6,7 @@
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "compose/groups.h"
 #include "images/images_build.h"
 #include "model/admission/pod_security.h"

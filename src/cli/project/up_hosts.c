@@ -5,7 +5,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_list.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/patch.h"
 #include "compose/groups.h"
 #include "confirm.h"

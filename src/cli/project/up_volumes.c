@@ -3,7 +3,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/kept_files.h"
+#include "base/status/kept_files.h"
 #include "compose/groups.h"
 #include "images/upload.h"
 #include "model/encoding/json_field.h"

@@ -6,7 +6,7 @@
 
 #include "base/compare.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/node_health.h"

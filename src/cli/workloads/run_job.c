@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "client/resource.h"
 #include "images/upload.h"

@@ -7,7 +7,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
 #include "model/validation/canonical.h"

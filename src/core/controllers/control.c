@@ -4,7 +4,7 @@
 
 #include "admission/admission.h"
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "claims/constraints.h"
 #include "lifecycle/lease_stops.h"

@@ -7,7 +7,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "model/custom/object.h"
 #include "model/decode/address_pool.h"

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/share.h"
 #include "model/admission/pod_security.h"
 #include "shortage.h"

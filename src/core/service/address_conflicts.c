@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "services_internal.h"
 
 enum request_kind { REQUEST_ADDRESS, REQUEST_PORT };

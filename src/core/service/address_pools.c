@@ -8,7 +8,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "services_internal.h"
 #include "store/loops.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/kube/shoal.h"
 #include "store/loops.h"
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "policy_compiler.h"
 
 /* Budgets per namespace and per node. A step takes up to 10 ns, so the node's step limit keeps

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 /* Cost in steps of one label lookup, and of sorting per range. */
 #define LOOKUP_STEPS 4

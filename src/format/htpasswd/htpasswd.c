@@ -15,7 +15,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 /* The highest costs. Either takes about a quarter of a second, during which other users wait. */
 #define BCRYPT_COST_MAX      12

@@ -5,7 +5,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "key.h"
 
 /* Limits for the parts that are decoded before the signature is verified. */

@@ -7,7 +7,7 @@
 
 #include <sys/stat.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "header.h"
 #include "tar/tarball.h"
 

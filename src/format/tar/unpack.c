@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "destination.h"
 #include "os/file.h"
 

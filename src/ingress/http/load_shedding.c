@@ -3,7 +3,7 @@
  * Memory grows only with traffic, so it is measured after every fixed amount of traffic. */
 #include <stdio.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "h2_downstream.h"
 #include "http_internal.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/json_list.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"

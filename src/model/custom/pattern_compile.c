@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "pattern.h"
 
 #define DEPTH_MAX     100

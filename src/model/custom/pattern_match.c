@@ -1,6 +1,6 @@
 /* Runs a pattern by following all of its paths at once (Thompson, 1968). */
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "pattern.h"
 
 #define SEARCH_STEPS 6 /* Of a lookup in a Unicode table. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "admission/resource_amounts.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "kube/reader.h"
 #include "model/encoding/json_slice.h"
 #include "model/kube/shoal.h"

@@ -1,6 +1,6 @@
 #include "model/object/quarantine.h"
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/canonical.h"
 

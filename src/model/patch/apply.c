@@ -3,7 +3,7 @@
 #include <stdint.h>
 
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "encoding/json/json.h"
 #include "fields.h"
 #include "list_index.h"

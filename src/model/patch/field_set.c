@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "encoding/json/json.h"
 
 #define SELF "."

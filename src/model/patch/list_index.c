@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "encoding/json/json.h"
 
 /* Cost of one lookup, expressed as a number of bytes hashed. */

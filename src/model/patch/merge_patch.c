@@ -7,7 +7,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "encoding/json/json.h"
 #include "list_index.h"
 #include "model/encoding/json_field.h"

@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "condition.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"

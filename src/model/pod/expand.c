@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 void model_expand(const char *text, model_expand_lookup *lookup, void *context,
                   struct buf *expanded)

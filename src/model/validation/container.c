@@ -5,7 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/pod_rules.h"
 #include "checker.h"
 #include "encoding/json/json.h"

@@ -2,7 +2,7 @@
  * rules. */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"

@@ -6,7 +6,7 @@
 #include "apply.h"
 #include "base/ascii.h"
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 #define SPACE " \t\r\n"
 

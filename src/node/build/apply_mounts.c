@@ -5,7 +5,7 @@
 #include "apply.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "files.h"
 
 #define BIND   (1U << MOUNT_BIND)

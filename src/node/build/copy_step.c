@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"

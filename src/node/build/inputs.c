@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "os/file.h"

@@ -6,7 +6,7 @@
 #include "base/architecture.h"
 #include "base/base64.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "build_internal.h"
 #include "dockerfile/expand.h"
 

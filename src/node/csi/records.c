@@ -15,7 +15,7 @@
 #include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "csi/csi.h"
 #include "messages.h"
 #include "model/encoding/json_field.h"

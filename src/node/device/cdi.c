@@ -7,7 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"

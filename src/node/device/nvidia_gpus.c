@@ -8,7 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "internal.h"
 #include "os/file.h"
 #include "os/program.h"

@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "internal.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/protobuf_wire.h"

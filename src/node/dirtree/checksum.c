@@ -6,7 +6,7 @@
 #include <sys/xattr.h>
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "open.h"
 #include "os/file.h"
 #include "walk.h"

@@ -4,7 +4,7 @@
 #include <sys/ioctl.h>
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "extents.h"
 #include "open.h"

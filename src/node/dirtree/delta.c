@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "match.h"
 #include "open.h"
 #include "os/file.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "open.h"
 #include "os/file.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "open.h"
 #include "os/file.h"
 #include "os/space.h"

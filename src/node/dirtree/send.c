@@ -5,7 +5,7 @@
 #include <sys/xattr.h>
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "contents.h"
 #include "open.h"
 #include "os/clock.h"

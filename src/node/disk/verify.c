@@ -7,7 +7,7 @@
 
 #include "base/big_endian.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "disk_internal.h"
 #include "os/file.h"

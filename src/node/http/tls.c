@@ -6,7 +6,7 @@
 #include <zlib.h>
 
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "connection.h"
 #include "roots.h"
 

@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 /* Large enough for efficient disk requests, and small enough to cover most of an image's bytes. */
 #define WRITEBACK_BYTES ((uint64_t)2 << 20)

@@ -45,7 +45,7 @@
 #include <linux/netfilter_ipv4.h>
 
 #include "base/compare.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "nft.h"
 #include "podnet_internal.h"
 

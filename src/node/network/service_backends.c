@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "nft.h"
 #include "podnet_internal.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/yaml_reader.h"
 #include "os/file.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "http1/url.h"
 
 bool registry_is_hub(const char *host)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/percent.h"
 #include "challenge.h"
 #include "endpoint.h"

@@ -4,7 +4,7 @@
  * The stream is planned ahead by one batch of blobs, across files and directories, so that small
  * files do not cost one request each. */
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dirtree/stream.h"
 #include "links.h"
 #include "origin.h"

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "os/clock.h"
 #include "os/file.h"

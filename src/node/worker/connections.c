@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "os/file.h"
 #include "os/thread.h"
 #include "worker/worker.h"

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/json_ensure.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"

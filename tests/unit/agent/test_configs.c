@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/pod/config_refs.h"
 #include "pods/configs.h"
 #include "pods/pods_internal.h"

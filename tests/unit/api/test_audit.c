@@ -6,7 +6,7 @@
 
 #include "api/audit.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 

@@ -7,7 +7,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "client.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"

@@ -1,7 +1,7 @@
 /* Tests where replicas run, and how the commands explain it. */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster.h"
 
 static const char *const apps[] = {"a", "b", "c", "d", "e"};

@@ -5,7 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "images/images_internal.h"
 #include "state/submit.h"
 

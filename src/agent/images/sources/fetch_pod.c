@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "build/builder.h"
 #include "http/client.h"
 #include "images/images_internal.h"

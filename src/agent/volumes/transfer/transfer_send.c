@@ -7,7 +7,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster/peer_request.h"
 #include "fetch.h"
 #include "model/object/owner.h"

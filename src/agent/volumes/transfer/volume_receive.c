@@ -3,7 +3,7 @@
 #include "volume_receive.h"
 
 #include "agent_internal.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/validation/canonical.h"
 #include "volume/import.h"
 

@@ -1,4 +1,4 @@
-/* Reads a JSON value as a string without ever returning NULL. For modules that use jansson. */
+/* Reads strings and adds containers without checks for NULL. For modules that use jansson. */
 #ifndef SHOAL_BASE_JSON_TEXT_H
 #define SHOAL_BASE_JSON_TEXT_H
 
@@ -11,6 +11,21 @@ static inline const char *json_text(const json_t *json)
 {
     const char *text = json_string_value(json);
     return text != NULL ? text : "";
+}
+
+/* Returns the member `key` (borrowed). A missing one is first added with `create`, which is
+ * json_object or json_array. Returns NULL if `object` is not an object. */
+static inline json_t *json_ensure(json_t *object, const char *key, json_t *(*create)(void))
+{
+    if (json_object_get(object, key) == NULL)
+        (void)json_object_set_new(object, key, create());
+    return json_object_get(object, key);
+}
+
+/* Appends to the array `key`, which is added if it is missing. Takes ownership of `item`. */
+static inline void json_append_to(json_t *object, const char *key, json_t *item)
+{
+    (void)json_array_append_new(json_ensure(object, key, json_array), item);
 }
 
 #endif

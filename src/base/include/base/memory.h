@@ -27,4 +27,14 @@ void mem_free(void *pointer); /* Accepts NULL. */
         }                                                                                          \
     } while (0)
 
+/* Precedes the declaration of a local pointer that owns memory from base/memory.h or malloc(3).
+ * Initialize the pointer where it is declared, and set it to NULL if ownership moves elsewhere. */
+#define MEM_AUTO __attribute__((cleanup(mem_free_at)))
+
+/* `variable` is the address of a pointer of any type. */
+static inline void mem_free_at(void *variable)
+{
+    mem_free(*(void **)variable);
+}
+
 #endif

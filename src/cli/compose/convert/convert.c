@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "load/load.h"
 #include "model/load.h"
 #include "model/units/quantity.h"

@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/pod/seed_volumes.h"

@@ -5,7 +5,7 @@
 #include <ctype.h>
 
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/kind.h"

@@ -1,6 +1,6 @@
 /* Checks a file against the field table, and rewrites it in the long syntax. */
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "load/load.h"
 #include "model/validation/suggest.h"
 

@@ -1,7 +1,7 @@
 /* Parses .env files, and the files named by `env_file` and `label_file`. */
 #include <ctype.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "load/load.h"
 
 #define BLANKS          " \t\v\f\r"

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "load/load.h"
 
 static const char *const resource_sections[] = {"configs", "networks", "secrets", "volumes", NULL};

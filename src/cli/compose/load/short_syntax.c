@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "load/load.h"
 
 /* The approximate size of a port in long syntax. */

@@ -3,7 +3,7 @@
 #include <ctype.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "load/load.h"
 

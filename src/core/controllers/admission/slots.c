@@ -1,7 +1,7 @@
 /* Decides which slots may get a pod, from replicated state alone. */
 #include "admission.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/pod/admitted.h"
 #include "state/pods.h"
 #include "state/workloads.h"

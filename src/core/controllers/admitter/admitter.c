@@ -5,7 +5,7 @@
 #include "admission/admission.h"
 #include "admission/reviews.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/pod/admitted.h"
 #include "model/validation/canonical.h"
 #include "state/members.h"

@@ -3,7 +3,7 @@
  */
 #include "admission/admission.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/object/finalizers.h"
 #include "model/pod/admitted.h"
 #include "pods/pending.h"

@@ -1,6 +1,6 @@
 /* Holds back the pods that are not admitted, and has them admitted. */
 #include "admission/admission.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/pod/admitted.h"
 #include "state/slot_history.h"
 #include "state/workloads.h"

@@ -5,7 +5,7 @@
 
 #include "admission/admission.h"
 #include "base/compare.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "state/members.h"
 #include "state/slot_history.h"
 #include "state/workloads.h"

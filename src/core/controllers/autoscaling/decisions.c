@@ -5,7 +5,7 @@
 
 #include "autoscaler.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "batch/step_reuse.h"
 #include "kinds/controller.h"
 #include "model/encoding/json_field.h"

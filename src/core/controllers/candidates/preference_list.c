@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "admission/admission.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "candidates/candidates.h"
 #include "candidates/room.h"
 #include "claims/constraints.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "candidates/room.h"
 #include "scheduling/scheduling.h"
 #include "state/assignment_order.h"

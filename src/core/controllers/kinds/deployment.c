@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/compare.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "kinds/controller.h"
 #include "model/encoding/json_field.h"
 

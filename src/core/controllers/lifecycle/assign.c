@@ -5,7 +5,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "candidates/candidates.h"
 #include "candidates/room.h"
 #include "claims/constraints.h"

@@ -2,7 +2,7 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/finalizers.h"
 #include "model/object/status_register.h"

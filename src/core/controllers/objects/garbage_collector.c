@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "claims/duplicates.h"
 #include "controllers/pod_objects.h"
 #include "custom_objects.h"

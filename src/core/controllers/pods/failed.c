@@ -1,7 +1,7 @@
 /* Cleans up failed pods. A Deployment's pod fails permanently only when it is evicted. As in
  * Kubernetes, its slot becomes free, and its assignment stays for a while so that users can see
  * what happened. A controller opts out with `failed_keeps_slot`. */
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "lifecycle/lifecycle.h"
 #include "pods/pods.h"
 #include "state/assignment_order.h"

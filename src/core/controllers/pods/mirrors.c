@@ -1,7 +1,7 @@
 #include "mirrors.h"
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "claims/constraints.h"
 #include "controllers/pod_objects.h"

@@ -1,7 +1,7 @@
 #include "run_once.h"
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "lifecycle/lifecycle.h"
 #include "state/assignment_order.h"
 #include "state/disk_wait.h"

@@ -1,7 +1,6 @@
 #include "unreachable.h"
 
 #include "base/memory.h"
-#include "base/memory_auto.h"
 #include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"
 #include "state/assignment_order.h"

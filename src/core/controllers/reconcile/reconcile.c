@@ -2,7 +2,7 @@
 
 #include "admission/admission.h"
 #include "autoscaling/autoscaler.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "lifecycle/lifecycle.h"
 #include "model/object/finalizers.h"
 #include "pods/mirrors.h"

@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "controllers/canaries.h"
 #include "model/decode/ingress.h"
 #include "model/decode/service.h"

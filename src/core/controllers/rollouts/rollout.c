@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "controllers/quota_usage.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"

@@ -6,7 +6,7 @@
 #include "admission/admission.h"
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "lifecycle/lifecycle.h"
 #include "scheduling.h"
 #include "state/members.h"

@@ -8,7 +8,7 @@
 
 #include "admission/admission.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "budgets.h"
 #include "candidates/room.h"

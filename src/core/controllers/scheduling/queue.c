@@ -5,7 +5,7 @@
 
 #include "admission/admission.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "candidates/room.h"
 #include "scheduling.h"
 #include "state/members.h"

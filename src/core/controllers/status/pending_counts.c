@@ -2,7 +2,7 @@
 
 #include "admission/admission.h"
 #include "base/bisect.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "state/workloads.h"
 
 static uint32_t index_of_slot(const struct workload_view *view, uint64_t slot)

@@ -6,7 +6,7 @@
 #include "admission/admission.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "candidates/candidates.h"
 #include "candidates/room.h"
 #include "claims/constraints.h"

@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"

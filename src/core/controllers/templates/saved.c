@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "controllers/changes.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"

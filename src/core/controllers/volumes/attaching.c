@@ -8,7 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "claims/drivers.h"
 #include "claims/matching.h"
 #include "csi.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "csi.h"
 #include "lifecycle/lifecycle.h"
 #include "model/object/owner.h"

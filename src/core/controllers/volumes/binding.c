@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "candidates/candidates.h"
 #include "claims/constraints.h"
 #include "claims/duplicates.h"

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/state_table.h"
 #include "claims/constraints.h"
 #include "controllers/volume_moves.h"

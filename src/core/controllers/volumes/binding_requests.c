@@ -1,7 +1,7 @@
 /* Reads, edits and rewrites the binding in the register of a PVC. */
 #include <stdio.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "binding_changes.h"
 #include "claims/constraints.h"
 #include "claims/matching.h"

@@ -2,7 +2,7 @@
  * reads pod templates, because none of the pods has run yet. */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"

@@ -1,6 +1,6 @@
 #include "workload/attempts.h"
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "kinds/gang.h"
 #include "kinds/job_policy.h"

@@ -3,7 +3,7 @@
 
 #include "admission/admission.h"
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "batch/cron.h"
 #include "claims/constraints.h"

@@ -4,7 +4,7 @@
 
 #include "admission/admission.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
 #include "state/workloads.h"

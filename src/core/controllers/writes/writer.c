@@ -1,7 +1,7 @@
 /* The writes of object controllers (objects/object_controller.h). */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "controllers/quota_usage.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"

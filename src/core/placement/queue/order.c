@@ -2,7 +2,7 @@
  * stored, and a walk merges the namespaces. */
 #include "base/assert.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "queue_internal.h"
 

@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "queue_internal.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster/cluster.h"
 #include "controllers.h"
 #include "members/members.h"

@@ -1,7 +1,7 @@
 /* Caches the live members and their usage, as the candidates for placement. */
 #include "base/assert.h"
 #include "base/bisect.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "members/members.h"
 #include "placement/eligibility.h"
 

@@ -10,7 +10,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/object/owner.h"
 #include "model/object/quarantine.h"
 #include "records/records.h"

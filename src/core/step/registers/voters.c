@@ -1,7 +1,7 @@
 #include "voters.h"
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "members/members.h"
 #include "placement/health.h"
 #include "replication/replication.h"

@@ -7,7 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "encoding/yaml/scalar.h"
 #include "json.h"

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "jsonpath_internal.h"
 
 struct search {

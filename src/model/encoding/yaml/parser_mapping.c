@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
 #include "parser.h"

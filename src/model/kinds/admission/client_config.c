@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "matching.h"
 #include "validation/formats.h"
 

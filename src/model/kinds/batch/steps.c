@@ -4,7 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "model/validation/suggest.h"
 #include "pipeline/references.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "kinds/common.h"
 #include "kinds/removed_versions.h"
 #include "model/decode/workload.h"

@@ -7,7 +7,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "build_internal.h"
 #include "fetcher.h"
 #include "model/encoding/json_field.h"

@@ -4,7 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "json.h"
 #include "string_list.h"
 

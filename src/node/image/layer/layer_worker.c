@@ -9,7 +9,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "files.h"
 #include "image/digest.h"
 #include "layer_internal.h"

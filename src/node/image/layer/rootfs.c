@@ -10,7 +10,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "files.h"
 #include "os/user_namespace.h"
 

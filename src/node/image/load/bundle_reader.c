@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "bundle_internal.h"
 #include "files.h"

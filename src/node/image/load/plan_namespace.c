@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "bundle_internal.h"
 #include "files.h"
 #include "image/digest.h"

@@ -2,7 +2,7 @@
  * manifests. */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "format/manifest.h"
 #include "format/platform.h"
 #include "plan_internal.h"

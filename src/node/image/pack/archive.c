@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "image/digest.h"
 #include "os/file.h"
 #include "tar/writer.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "format/json.h"
 #include "image/namespace.h"
 #include "string_list.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "format/json.h"

@@ -9,7 +9,7 @@
 
 #include "base/ascii.h"
 #include "base/assert.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "files.h"
 #include "image/digest.h"
 #include "tree_internal.h"

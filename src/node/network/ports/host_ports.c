@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "network/dns_port.h"
 #include "nft.h"
 #include "os/clock.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "blobs/store.h"
 
 #define TREE_WINDOW_BYTES ((uint64_t)512 << 10)

@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/json_skip.h"
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "format/rfc3339.h"
 

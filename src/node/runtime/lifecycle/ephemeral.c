@@ -1,7 +1,7 @@
 /* Adds ephemeral (debug) containers to a running pod. */
 #include <string.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "codecs.h"
 #include "runtime_internal.h"
 

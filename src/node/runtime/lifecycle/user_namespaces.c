@@ -7,7 +7,7 @@
 #include <sys/utsname.h>
 
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "child/mount_tree.h"
 #include "child/user_namespace.h"
 #include "os/file.h"

@@ -12,7 +12,7 @@
 #include <jansson.h>
 
 #include "base/json_text.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "common/fs.h"
 #include "cri_format.h"
 #include "dirtree/dirtree.h"

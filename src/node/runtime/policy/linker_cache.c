@@ -8,7 +8,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/integer.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 
 #define CACHE_MAGIC        "glibc-ld.so.cache1.1"
 #define LEGACY_MAGIC       "ld.so-1.7.0"

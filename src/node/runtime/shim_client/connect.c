@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "common/fs.h"
 #include "common/unix_socket.h"
 #include "os/clock.h"

@@ -6,7 +6,7 @@
 
 #include <sys/file.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "common/fs.h"
 #include "os/file.h"
 

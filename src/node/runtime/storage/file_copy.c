@@ -20,7 +20,7 @@
 
 #include "base/hash.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "os/file.h"
 #include "os/space.h"

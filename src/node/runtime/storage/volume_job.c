@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/kept_files.h"
+#include "base/status/kept_files.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "common/arena.h"

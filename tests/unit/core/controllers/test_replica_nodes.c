@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "claims/constraints.h"
 #include "controllers/volume_moves.h"
 #include "lifecycle/lifecycle.h"

@@ -7,7 +7,7 @@
 #include "../existing_object.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "base/prng.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"

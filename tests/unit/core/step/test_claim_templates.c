@@ -6,7 +6,7 @@
 
 #include "../existing_object.h"
 #include "base/hash.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "cluster.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"

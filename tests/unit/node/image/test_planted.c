@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "image/source.h"
 #include "image_fixture.h"
 #include "load/bundle_internal.h"

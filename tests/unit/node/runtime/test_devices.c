@@ -8,7 +8,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#include "base/memory_auto.h"
+#include "base/memory.h"
 #include "common/arena.h"
 #include "common/fs.h"
 #include "launch/host_devices.h"

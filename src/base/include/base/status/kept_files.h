@@ -1,6 +1,6 @@
 /* The warning of a pod whose volume did not get all changes of its files (docs/adr/0280). */
-#ifndef SHOAL_BASE_KEPT_FILES_H
-#define SHOAL_BASE_KEPT_FILES_H
+#ifndef SHOAL_BASE_STATUS_KEPT_FILES_H
+#define SHOAL_BASE_STATUS_KEPT_FILES_H
 
 #define KEPT_FILES_REASON "FilesKept"
 #define KEPT_FILES_PREFIX "Kept files that a service has changed or opened for writing"
